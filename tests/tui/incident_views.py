@@ -48,10 +48,10 @@ def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:
     """Return the views before and after fencing is enabled in the broken run, too late for a complete fix."""
     assert view.card is not None
     toggles = tuple(
-        replace(one, late="holds taken before never expire") if one.name == "fencing" else one
-        for one in view.card.toggles
+        replace(one, late_limitation="holds taken before never expire") if one.name == "fencing" else one
+        for one in view.card.settings
     )
-    before, run = replace(view, card=replace(view.card, toggles=toggles)), view.runs["broken"]
+    before, run = replace(view, card=replace(view.card, settings=toggles)), view.runs["broken"]
     turned = FaultSeen(-1, "set", "fencing=on", "hand", None, run.went_ns, run.went_ns)
     run = replace(run, faults=(*run.faults, turned), toggles=run.toggles | {"fencing": "on"})
     return before, replace(before, runs={**view.runs, "broken": run})

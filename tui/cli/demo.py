@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from tui.state import UiState
 
 MINUTES_EACH = 4
-# In presentation order, from the self-explanatory incident to the one with fifty processes.
+# In presentation order, from the simplest incident to the one with fifty processes.
 # True marks the incidents that are kept when time is short.
 PLAYLIST = {
     "stale-lock-holder": True,
@@ -89,17 +89,24 @@ def command(
     from tui.modes.demo.state import DemoState
     from tui.state import UiState
 
-    slugs, each_s = build_playlist(only, minutes)
+    slugs, incident_duration_s = build_playlist(only, minutes)
     if at > len(slugs):
         raise UsageError(f"--at {at}: expected 1 to {len(slugs)}, the length of the playlist")
     if listing:
-        _print_playlist(slugs, each_s, runs_dir(runs))
+        _print_playlist(slugs, incident_duration_s, runs_dir(runs))
         return GOOD
     if rehearse:
         return _rehearse(slugs, runs_dir(runs))
     if recorded:
         _require_recorded_pairs(slugs, runs_dir(runs))
-    demo = DemoState(slugs, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(slugs), recorded=recorded)
+    demo = DemoState(
+        slugs,
+        index=at - 1,
+        incident_duration_s=incident_duration_s,
+        remaining_s=incident_duration_s,
+        headlines=_headlines(slugs),
+        recorded_only=recorded,
+    )
     require_terminal()
     return asyncio.run(
         _run_presentation(UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), runs_dir(runs), theme)
@@ -107,23 +114,23 @@ def command(
 
 
 def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
-    """Return the incidents to present and the number of seconds for each."""
+    """Return the incidents to present and the number of seconds for each, from `--only` and `--minutes`."""
     if only:
         return tuple(only), (minutes or MINUTES_EACH * len(only)) * 60 // len(only)
     if minutes is None:
         return tuple(PLAYLIST), MINUTES_EACH * 60
     fitting = max(1, minutes // MINUTES_EACH)
-    first = sorted(PLAYLIST, key=lambda slug: not PLAYLIST[slug])[:fitting]
-    return tuple(slug for slug in PLAYLIST if slug in first), minutes * 60 // len(first)
+    kept = sorted(PLAYLIST, key=lambda slug: not PLAYLIST[slug])[:fitting]
+    return tuple(slug for slug in PLAYLIST if slug in kept), minutes * 60 // len(kept)
 
 
-def _card(slug: str) -> IncidentSpec:
+def _load_spec(slug: str) -> IncidentSpec:
     from scenarios.catalog import load
 
     return load(slug).card
 
 
-def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
+def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs: Path) -> None:
     """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.verdicts import last_good_pair, last_runs
@@ -131,12 +138,12 @@ def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
 
     slugs = tuple(slugs)
     missing = 0
-    for place, (slug, headline) in enumerate(zip(slugs, _headlines(slugs), strict=True)):
+    for index, (slug, headline) in enumerate(zip(slugs, _headlines(slugs), strict=True)):
         recorded_pair = last_good_pair(runs, slug)
         last = last_runs(runs, slug)
         verdicts = ", ".join(f"{variant_name(side)} {outcome.verdict}" for side, outcome in last.items())
         status = recording_label(str(recorded_pair[0])) if recorded_pair is not None else verdicts or "not run yet"
-        minutes, seconds = divmod(place * each_s, 60)
+        minutes, seconds = divmod(index * incident_duration_s, 60)
         print(f"{minutes:3}:{seconds:02}  {slug:<22} {status}\n        {headline}")
         missing += recorded_pair is None
     if missing:
@@ -155,7 +162,7 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
                 progress(f"{slug} …")
                 result = await rehearsal.rehearse(slug)
                 print(format_rehearsal(result, runs), flush=True)
-                if not result.good:
+                if not result.succeeded:
                     failing.append(slug)
         finally:
             await rehearsal.close()
@@ -171,7 +178,7 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
 
 def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
-    specs = [_card(slug) for slug in slugs]
+    specs = [_load_spec(slug) for slug in slugs]
     return tuple(spec.demo.headline if spec.demo is not None else spec.seed.task for spec in specs)
 
 

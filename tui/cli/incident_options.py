@@ -1,5 +1,7 @@
 """Options and helpers shared by the incident commands.
 
+A slug is an incident's name, such as "stale-lock-holder". A backend is a server that an incident uses, such as Redis.
+
 Verdicts map to exit codes: PASS 0, FAIL 1, VACUOUS 3, ERROR 4. For several runs, the most severe one applies.
 """
 
@@ -41,7 +43,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 
 SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
 SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
-OPTIONAL_SLUG = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # else ""
+OPTIONAL_SLUG = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # "" if omitted
 JSON = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 _RUNS_HELP = "Directory for run records. The newest 200 runs (at most 1 GiB) and all runs in use are kept."
 RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)

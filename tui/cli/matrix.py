@@ -55,13 +55,13 @@ def command(
     runs_path = runs_dir(runs)
     spec = incident.card
     seed = choose_seed(seed)
-    given = parse_backends(backends, spec)
-    changed = {
-        settings: why or why_unusable(spec, resolve_settings(spec, "broken", settings), given)
+    requested_backends = parse_backends(backends, spec)
+    skip_reasons = {
+        settings: why or why_unusable(spec, resolve_settings(spec, "broken", settings), requested_backends)
         for settings, why in plan_runs(spec).items()
     }
     plans: list[tuple[str, str, tuple[str, ...]]] = [("broken", "broken", ())]
-    plans += [(name_of_run(settings), "broken", settings) for settings, why in changed.items() if not why]
+    plans += [(name_of_run(settings), "broken", settings) for settings, why in skip_reasons.items() if not why]
     plans.append(("canonical", "canonical", ()))
     run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
     urls, scale = probe_backends(
@@ -71,7 +71,7 @@ def command(
     for number, (label, variant, settings) in enumerate(plans, 1):
         progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
         rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), first=not rows)))
-    skipped = {name_of_run(settings): why for settings, why in changed.items() if why}
+    skipped = {name_of_run(settings): why for settings, why in skip_reasons.items() if why}
     table = build_table(spec, rows)
     document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
     if save:
@@ -103,6 +103,7 @@ def _measure_mitigations(
             )
         return measured[label].is_fix
 
+    # A staged setting configures the failure rather than the service, so it is not a mitigation.
     adjustable = {setting.name for setting in spec.toggle if not setting.staged}
     single_changes = tuple(
         item

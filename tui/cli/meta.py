@@ -1,4 +1,4 @@
-"""`faultline meta SLUG`: run an incident's metamorphic tests."""
+"""`faultline meta SLUG`: run an incident's metamorphic tests, variations of its settings with known verdicts."""
 
 from __future__ import annotations
 
@@ -46,22 +46,26 @@ def command(
     incident = load(slug)
     runs_path = runs_dir(runs)
     spec = incident.card
-    given = parse_backends(backends, incident.card)
-    cases_of = [
+    requested_backends = parse_backends(backends, incident.card)
+    planned_cases = [
         (case_spec, tuple(f"{name}={value}" for name, value in case_spec.overrides.items()))
         for case_spec in incident.play.METAMORPHIC
     ]
     resolved_settings = {
-        case_spec.name: resolve_settings(spec, case_spec.base, settings) for case_spec, settings in cases_of
+        case_spec.name: resolve_settings(spec, case_spec.base, settings) for case_spec, settings in planned_cases
     }
     # If no case can run on these servers, probing for the broken variant below reports the reason.
-    skipped = {name: why for name, chosen in resolved_settings.items() if (why := why_unusable(spec, chosen, given))}
-    possible = [chosen for name, chosen in resolved_settings.items() if name not in skipped]
+    skipped = {
+        name: why
+        for name, resolved in resolved_settings.items()
+        if (why := why_unusable(spec, resolved, requested_backends))
+    }
+    runnable = [resolved for name, resolved in resolved_settings.items() if name not in skipped]
     run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
-    urls, scale = probe_backends(backends, spec, possible or [spec.variant_settings("broken")], scale)
+    urls, scale = probe_backends(backends, spec, runnable or [spec.variant_settings("broken")], scale)
     seed = choose_seed(seed)
     cases: list[Case] = []
-    for case_spec, settings in cases_of:
+    for case_spec, settings in planned_cases:
         if case_spec.name in skipped:
             progress(f"{slug}: {case_spec.name}: skipped: {skipped[case_spec.name]}")
             continue

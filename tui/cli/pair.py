@@ -45,7 +45,7 @@ def command(
     from scenarios.records.outcome import variant_name
     from scenarios.run.runner import RunOptions, choose_seed
     from scenarios.verdict.report import compare_pair, format_pair
-    from tui.modes.incidents.panes.differences import lines_of
+    from tui.modes.incidents.panes.differences import render_plain_text
 
     incident = load(slug)
     runs_path = runs_dir(runs)
@@ -60,7 +60,9 @@ def command(
 
     def format_text() -> str:
         compared = (
-            ["", "Differences (broken → fixed):", *lines_of(differing, columns())] if differing is not None else []
+            ["", "Differences (broken → fixed):", *render_plain_text(differing, columns())]
+            if differing is not None
+            else []
         )
         drill = incident.card.drill
         lesson = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if pair.good else []
@@ -89,9 +91,9 @@ def _differences(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | N
     if any(outcome.verdict == "ERROR" for outcome in outcomes):
         return None
     try:
-        broken, canonical = (
+        broken, fixed = (
             fold_all(RunView(outcome=outcome), load_updates(spec, Path(outcome.run_dir))) for outcome in outcomes
         )
     except FaultlineError:  # a run directory has been removed
         return None
-    return compare_runs(broken, canonical, load_minimal_fix(spec.scenario.slug, progress))
+    return compare_runs(broken, fixed, load_minimal_fix(spec.scenario.slug, progress))

@@ -1,6 +1,7 @@
-"""Rehearses a demo without the UI. As in the demo, each run is prepared in advance and started on a cue.
+"""`faultline demo --rehearse`: run and record the demo's incidents without the UI.
 
-A rehearsal measures the audience's waits: until the broken run is ready, and from its verdict until the fixed run is
+As in the demo, each run's processes start in advance and its workload starts later. A rehearsal checks the verdicts and
+measures how long the audience would wait: until the broken run is ready, and from its verdict until the fixed run is
 ready.
 """
 
@@ -21,27 +22,28 @@ from tui.modes.demo.panes.impact import recording_label
 from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.modes.incidents.view import SIDES, IncidentView
 
-SLOW_S = 10.0  # a longer wait is worth filling with a question to the audience
+LONG_WAIT_S = 10.0  # the report suggests how to fill a wait that is longer than this
 
 
 class RehearsalResult(msgspec.Struct, frozen=True):
     """The result of rehearsing one incident.
 
     Attributes:
-        good: Whether the broken run failed and the fixed run passed.
-        up_s: The time until the broken run was ready to start.
-        between_s: The time from its verdict until the fixed run was ready.
-        took_s: The duration of the whole rehearsal.
-        why: What went wrong, or "".
+        succeeded: Whether the broken run failed and the fixed run passed.
+        verdicts: The verdict of each variant, with its violation count.
+        startup_s: The time until the broken run was ready to start.
+        gap_s: The time from the broken run's verdict until the fixed run was ready.
+        duration_s: The duration of the whole rehearsal.
+        problem: What went wrong, or "".
     """
 
     slug: str
-    good: bool
+    succeeded: bool
     verdicts: dict[str, str]
-    up_s: float = 0.0
-    between_s: float = 0.0
-    took_s: float = 0.0
-    why: str = ""
+    startup_s: float = 0.0
+    gap_s: float = 0.0
+    duration_s: float = 0.0
+    problem: str = ""
 
 
 class Rehearsal:
@@ -49,30 +51,31 @@ class Rehearsal:
 
     def __init__(self, runs: Path) -> None:
         self._view_changed = asyncio.Event()
-        self._runs = IncidentRuns(runs, self._changed, lambda _text, _bad: None, Settings())
+        self._runs = IncidentRuns(runs, self._on_view_change, lambda _text, _bad: None, Settings())
 
-    def _changed(self, _view: IncidentView) -> None:
+    def _on_view_change(self, _view: IncidentView) -> None:
         self._view_changed.set()
 
     async def close(self) -> None:
         await self._runs.close()
 
     async def rehearse(self, slug: str) -> RehearsalResult:
-        await self._runs.end()  # discard any run that is still waiting for its cue
+        """Run the broken and then the fixed variant of one incident, and measure the waits."""
+        await self._runs.stop()  # discard any run whose workload is still held
         began_s = time.monotonic()
         self._runs.turn_to(slug)
         async with asyncio.TaskGroup() as tasks:
-            running = tasks.create_task(self._runs.run(slug, SIDES, waits=True))
+            running = tasks.create_task(self._runs.run(slug, SIDES, hold_workload=True))
             running.add_done_callback(lambda _: self._view_changed.set())
             await self._wait_until(lambda: self._is_ready("broken"), running)
-            up_s = time.monotonic() - began_s
-            self._runs.go("broken")
+            startup_s = time.monotonic() - began_s
+            self._runs.start_workload("broken")
             await self._wait_until(lambda: self._is_finished("broken"), running)
             verdict_s = time.monotonic()
             await self._wait_until(lambda: self._is_ready("canonical"), running)
-            between_s = time.monotonic() - verdict_s
-            self._runs.go("canonical")
-        return self._result(slug, up_s, between_s, time.monotonic() - began_s)
+            gap_s = time.monotonic() - verdict_s
+            self._runs.start_workload("canonical")
+        return self._result(slug, startup_s, gap_s, time.monotonic() - began_s)
 
     async def _wait_until(self, condition: Callable[[], bool], running: asyncio.Task[None]) -> None:
         while not (condition() or running.done()):
@@ -91,19 +94,17 @@ class Rehearsal:
         run = self._runs.view.runs.get(side)
         return run is not None and run.over
 
-    def _result(self, slug: str, up_s: float, between_s: float, elapsed_s: float) -> RehearsalResult:
+    def _result(self, slug: str, startup_s: float, gap_s: float, elapsed_s: float) -> RehearsalResult:
         runs = self._runs.view.runs
         outcomes = [runs[side].outcome for side in SIDES if side in runs]
         verdicts = {side: _verdict(runs[side].outcome if side in runs else None) for side in SIDES}
-        lost = next(
+        failure = next(
             (f"{variant_name(side)}: {runs[side].lost}" for side in SIDES if side in runs and runs[side].lost), ""
         )
-        broken, canonical = outcomes if len(outcomes) == len(SIDES) else (None, None)
-        pair = (
-            compare_pair(load(slug).card, broken, canonical) if broken is not None and canonical is not None else None
-        )
-        good, why = (pair.good, pair.why) if pair is not None else (False, "")
-        return RehearsalResult(slug, good, verdicts, up_s, between_s, elapsed_s, lost or why)
+        broken, fixed = outcomes if len(outcomes) == len(SIDES) else (None, None)
+        pair = compare_pair(load(slug).card, broken, fixed) if broken is not None and fixed is not None else None
+        succeeded, problem = (pair.good, pair.why) if pair is not None else (False, "")
+        return RehearsalResult(slug, succeeded, verdicts, startup_s, gap_s, elapsed_s, failure or problem)
 
 
 def _verdict(outcome: Outcome | None) -> str:
@@ -115,16 +116,17 @@ def _verdict(outcome: Outcome | None) -> str:
 def format_rehearsal(result: RehearsalResult, runs: Path) -> str:
     """Format a result for the presenter: whether the incident is ready, and the fallback if it is not."""
     verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in result.verdicts.items())
-    headline = f"{result.slug:<26} {verdicts}  {result.took_s:.0f} s  {'ready' if result.good else 'NOT READY'}"
-    more = [result.why] if result.why else []
-    if result.up_s > SLOW_S:
-        more.append(f"startup takes {result.up_s:.0f} s: use the time to ask the audience the question")
-    if result.between_s > SLOW_S:
+    headline = (
+        f"{result.slug:<26} {verdicts}  {result.duration_s:.0f} s  {'ready' if result.succeeded else 'NOT READY'}"
+    )
+    more = [result.problem] if result.problem else []
+    if result.startup_s > LONG_WAIT_S:
+        more.append(f"startup takes {result.startup_s:.0f} s: use the time to ask the audience the question")
+    if result.gap_s > LONG_WAIT_S:
         more.append(
-            f"the fixed run is ready {result.between_s:.0f} s after the broken run ends: "
-            "use the time to discuss the fixes"
+            f"the fixed run is ready {result.gap_s:.0f} s after the broken run ends: use the time to discuss the fixes"
         )
-    if not result.good:
+    if not result.succeeded:
         more.append(describe_fallback(runs, result.slug))
     return "\n".join([headline, *(f"{'':<26} {text}" for text in more)])
 

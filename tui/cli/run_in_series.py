@@ -1,7 +1,7 @@
-"""Runs an incident as one of a series, so that a failing run does not discard the earlier verdicts.
+"""Runs an incident for the commands that need several runs in a row: `pair`, `matrix` and `meta`.
 
-Unless the user sets a scale, it follows the machine's load at the start of each run, so that an overloaded machine is
-not mistaken for the effect of a setting.
+A run that cannot start does not discard the earlier verdicts. `run_autoscaled` also adjusts the time scale to the
+machine's load before each run, so that an overloaded machine is not mistaken for the effect of a setting.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
-    """Run an incident. An environment failure is raised for the first run, and is an ERROR outcome for later ones."""
+    """Run an incident. An environment failure raises if this is the `first` run, and is an ERROR outcome otherwise."""
     from scenarios.card.model import resolve_settings
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run

@@ -22,7 +22,8 @@ class RunAnnouncer:
         self._side = side
         self._announced_state: tuple[object, ...] = ()
 
-    def changed(self, view: IncidentView) -> None:
+    def on_view_change(self, view: IncidentView) -> None:
+        """Print a sentence if the run's state has changed since the previous one."""
         run = view.runs.get(self._side)
         if run is None or self._side not in view.going or run.opened is None:
             return
@@ -46,19 +47,19 @@ async def _run(slug: str, options: RunOptions, runs: Path) -> int:
     announcer = RunAnnouncer(options.variant)
     incident_runs = IncidentRuns(
         runs,
-        announcer.changed,
-        lambda text, bad: print_line(plain(text)),
+        announcer.on_view_change,
+        lambda text, is_error: print_line(plain(text)),
         Settings(options.seed, options.scale, options.backends),
     )
     try:
         await incident_runs.look(slug)
-        for setting in options.settings:
-            toggle, _, value = setting.partition("=")
-            incident_runs.choose(slug, options.variant, toggle, value)
+        for assignment in options.settings:
+            name, _, value = assignment.partition("=")
+            incident_runs.override_setting(slug, options.variant, name, value)
         await incident_runs.run(slug, (options.variant,))
     finally:
         await incident_runs.close()
-    lines, code = summarize_session(slug, incident_runs.newest)
+    lines, code = summarize_session(slug, incident_runs.latest_runs)
     for line in "\n".join(lines).splitlines():
         print_line(plain(line.strip()))
     return code

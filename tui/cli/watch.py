@@ -44,7 +44,9 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     require_terminal()
     ui = UiState(screen="run", ascii=ascii_only, lab=False).updated(IncidentState(slug=slug))
     return asyncio.run(
-        _run_dashboard(ui, theme, run_dir.parent, lambda app: app.context.controller(IncidentsMode).visit(run_dir))
+        _run_dashboard(
+            ui, theme, run_dir.parent, lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir)
+        )
     )
 
 
@@ -66,11 +68,11 @@ async def _watch(slug: str, options: RunOptions, runs: Path, theme: str, ui: UiS
     def begin(app: FaultlineApp) -> None:
         app.context.controller(IncidentsMode).watch(options.variant, options.settings, without=options.without)
 
-    settings = Settings(options.seed, options.scale, options.backends)
+    defaults = Settings(options.seed, options.scale, options.backends)
     session = IdleSession()
-    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, settings)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, defaults)], begin))
     signalled = await run_app(app, session)
-    lines, code = summarize_session(slug, app.context.controller(IncidentsMode).runs.newest)
+    lines, code = summarize_session(slug, app.context.controller(IncidentsMode).runs.latest_runs)
     for line in lines:
         print(line)
     return INTERRUPTED if signalled else code

@@ -1,4 +1,4 @@
-"""The summary and exit code of `run --watch`.
+"""The summary that `faultline run --watch` and `--lines` print when they exit, and their exit code.
 
 Invariants:
 - Only runs started in this session count; earlier verdicts on disk are ignored.
@@ -15,13 +15,13 @@ from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN
 from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
-from tui.modes.incidents.runs import ENDED, build_incident_card
+from tui.modes.incidents.runs import STOPPED_EARLY, build_incident_card
 from tui.modes.incidents.view import SIDES
 
 
-def summarize_session(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:
-    """Return the summary lines and exit code for `slug`. `newest` maps (slug, variant) to the session's latest run."""
-    runs = {side: newest[slug, side] for side in SIDES if (slug, side) in newest}
+def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:
+    """Return the summary lines and exit code for an incident. `latest_runs` is keyed by (slug, variant)."""
+    runs = {side: latest_runs[slug, side] for side in SIDES if (slug, side) in latest_runs}
     outcomes = {side: run.outcome for side, run in runs.items() if run.outcome is not None}
     if len(outcomes) == len(SIDES):
         return _summarize_pair(slug, outcomes["broken"], outcomes["canonical"])
@@ -34,24 +34,24 @@ def summarize_session(slug: str, newest: Mapping[tuple[str, str], RunView]) -> t
                 comparison_exit_code([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict)
             )
         else:
-            early = run.lost in ("", ENDED)
+            stopped_early = run.lost in ("", STOPPED_EARLY)
             lines.append(
                 f"{slug} · {variant_name(side)} · "
-                + ("no verdict: stopped early" if early else f"no verdict: {run.lost}")
+                + ("no verdict: stopped early" if stopped_early else f"no verdict: {run.lost}")
             )
-            codes.append(UNKNOWN if early else ENVIRONMENT)
+            codes.append(UNKNOWN if stopped_early else ENVIRONMENT)
     return lines, max(codes)
 
 
-def _summarize_pair(slug: str, broken: Outcome, canonical: Outcome) -> tuple[list[str], int]:
+def _summarize_pair(slug: str, broken: Outcome, fixed: Outcome) -> tuple[list[str], int]:
     catalog_entry = entry(slug)
     assert catalog_entry.card is not None, "an incident that ran has a spec"
-    if why_not_comparable := build_incident_card(catalog_entry).why_not_comparable(broken, canonical):
+    if why_not_comparable := build_incident_card(catalog_entry).why_not_comparable(broken, fixed):
         lines = [
             format_run(broken),
-            format_run(canonical),
+            format_run(fixed),
             f"✗ the two runs cannot be compared: {why_not_comparable}",
         ]
-        return lines, comparison_exit_code((broken, canonical)) or UNKNOWN
-    pair = compare_pair(catalog_entry.card, broken, canonical)
+        return lines, comparison_exit_code((broken, fixed)) or UNKNOWN
+    pair = compare_pair(catalog_entry.card, broken, fixed)
     return [format_pair(pair)], pair_exit_code(pair)

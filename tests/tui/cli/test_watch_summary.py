@@ -15,12 +15,12 @@ from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.runs import ENDED
+from tui.modes.incidents.runs import STOPPED_EARLY
 from tui.modes.incidents.view import SIDES
 
 SLUG = "stale-lock-holder"
 OVER = incidents_at().runs
-CUT_SHORT = replace(incidents_at(1.6).runs["broken"], lost=ENDED)
+CUT_SHORT = replace(incidents_at(1.6).runs["broken"], lost=STOPPED_EARLY)
 ENDED_LINE = f"{SLUG} · broken · no verdict: stopped early"
 
 
@@ -115,7 +115,7 @@ def test_verdicts_from_earlier_sessions_are_ignored(
         app.context.controller(IncidentsMode).runs.view = replace(
             app.context.controller(IncidentsMode).runs.view, runs={"broken": CUT_SHORT, "canonical": OVER["canonical"]}
         )
-        app.context.controller(IncidentsMode).runs.newest[SLUG, "broken"] = CUT_SHORT
+        app.context.controller(IncidentsMode).runs.latest_runs[SLUG, "broken"] = CUT_SHORT
         return []
 
     monkeypatch.setattr("tui.cli.dashboard.require_terminal", lambda: None)

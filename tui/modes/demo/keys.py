@@ -8,17 +8,18 @@ from tui.shell.mode import Footer
 
 TOPICS = {"stage": "Demo"}
 SCOPES = frozenset({"global", "demo"})
+# Each group maps action names to priorities. A narrow footer drops the highest numbers first.
 FOOTER = Footer(
     (
         {
             "next-step": 0,
-            "last-step": 2,
-            "stand": 3,
-            "again": 1,
+            "previous-step": 2,
+            "freeze-runs": 3,
+            "restart-incident": 1,
             "recorded": 3,
             "next-incident": 5,
-            "stops": 4,
-            "leave-stage": 2,
+            "agenda": 4,
+            "quit-demo": 2,
         },
         GENERAL_KEYS,
     )
@@ -35,7 +36,7 @@ ACTIONS = (
         about="Go to the next step, or to the next incident after the lesson. Also →, enter and pgdn.",
     ),
     Action(
-        name="stand",
+        name="freeze-runs",
         scope="demo",
         keys=("space",),
         shown="space",
@@ -44,7 +45,7 @@ ACTIONS = (
         about="Freeze the run, including its clocks. Press again or go to the next step to resume.",
     ),
     Action(
-        name="enter-stop",
+        name="agenda-select",
         scope="demo",
         keys=("enter",),
         shown="enter",
@@ -53,7 +54,7 @@ ACTIONS = (
         about="In the list: go to the selected incident. Otherwise: next step.",
     ),
     Action(
-        name="stops",
+        name="agenda",
         scope="demo",
         keys=("escape",),
         shown="esc",
@@ -62,7 +63,7 @@ ACTIONS = (
         about="List the demo's incidents and the elapsed time. ↑ ↓ select, enter opens, other keys close.",
     ),
     Action(
-        name="stop-up",
+        name="agenda-up",
         scope="demo",
         keys=("up", "k"),
         shown="↑",
@@ -71,7 +72,7 @@ ACTIONS = (
         about="In the list: select the previous incident.",
     ),
     Action(
-        name="stop-down",
+        name="agenda-down",
         scope="demo",
         keys=("down", "j"),
         shown="↓",
@@ -80,7 +81,7 @@ ACTIONS = (
         about="In the list: select the next incident.",
     ),
     Action(
-        name="last-step",
+        name="previous-step",
         scope="demo",
         keys=("p", "pageup", "left", "backspace"),
         shown="p",
@@ -89,7 +90,7 @@ ACTIONS = (
         about="Show the previous step without stopping the run. Also ← and pgup.",
     ),
     Action(
-        name="again",
+        name="restart-incident",
         scope="demo",
         keys=("A", "shift+a"),
         shown="A",
@@ -116,7 +117,7 @@ ACTIONS = (
         about="Skip the rest of this incident.",
     ),
     Action(
-        name="last-incident",
+        name="previous-incident",
         scope="demo",
         keys=("P", "shift+p"),
         shown="P",
@@ -125,7 +126,7 @@ ACTIONS = (
         about="Go to the start of the previous incident.",
     ),
     Action(
-        name="leave-stage",
+        name="quit-demo",
         scope="demo",
         keys=("q",),
         shown="q",

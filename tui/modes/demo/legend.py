@@ -1,4 +1,4 @@
-"""The legend of the demo screen."""
+"""The symbols of the demo screen and their meanings, as listed in the help."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tui.widgets.legend import Legend, Symbol
 
 LEGENDS: dict[str, Legend] = {
     "demo": {
-        "Timeline": PROCESS_LANES[: timeline.LANE_SYMBOLS],
+        "Timeline": PROCESS_LANES[: timeline.DEMO_LEGEND_ENTRIES],
         "Other": [Symbol("▲", "warn", "alert"), Symbol("▸", "accent", "selected incident in the list")],
     },
 }

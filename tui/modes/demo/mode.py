@@ -1,4 +1,4 @@
-"""The declaration of the demo mode."""
+"""Registers the demo mode with the dashboard shell: its screen, panes, keys and controller."""
 
 from __future__ import annotations
 

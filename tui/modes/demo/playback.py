@@ -1,6 +1,8 @@
-"""Playback of a recorded pair of runs in the demo. Each run starts when its step is reached.
+"""Replays a recorded broken run and fixed run in the demo, with their original timing.
 
-A replayed run's directory is removed from `IncidentView.ours`, so the screen always labels it as recorded.
+Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. Each side ("broken", or
+"canonical" for the fixed run) starts when the presenter reaches its step. The screen labels a run as recorded if its
+directory is not in `IncidentView.session_run_dirs`, so playback removes the directories from that set.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from tui.modes.incidents.view import SIDES, IncidentView, with_differences
 if TYPE_CHECKING:
     from scenarios.watch.playback import Playback
 
-PERIOD_S = 0.05
+FRAME_INTERVAL_S = 0.05
 
 
 class IncidentViewOwner(Protocol):
@@ -29,71 +31,80 @@ class IncidentViewOwner(Protocol):
 
     view: IncidentView
 
-    def know(self, view: IncidentView) -> None: ...  # replace and publish the view
+    def know(self, view: IncidentView) -> None: ...
 
 
 class PairPlayback:
-    """Replays a broken and a fixed run. `go(side)` starts one of them; `end()` stops playback and resets both."""
+    """Replays one pair of runs at a time. `play` loads the pair, and `start_side` starts each of its runs."""
 
     def __init__(self, view_owner: IncidentViewOwner) -> None:
         self._view_owner = view_owner
         self._started = {side: asyncio.Event() for side in SIDES}
         self._cancel_scope: asyncio.Timeout | None = None  # expires to cancel the current playback
-        self._is_paused = False
+        self._is_frozen = False
 
-    def go(self, side: str) -> None:
+    def start_side(self, side: str) -> None:
+        """Start replaying one run, now or as soon as `play` has loaded it."""
         self._started[side].set()
 
-    def stand(self, *, still: bool) -> None:
-        """Pause or resume playback."""
-        self._is_paused = still
+    def set_frozen(self, *, frozen: bool) -> None:
+        """Freeze or resume playback."""
+        self._is_frozen = frozen
 
-    def end(self) -> None:
-        self._is_paused = False
+    def stop(self) -> None:
+        """Cancel the playback, and reset both sides to not started."""
+        self._is_frozen = False
         self._started = {side: asyncio.Event() for side in SIDES}
         if self._cancel_scope is not None:
             self._cancel_scope.reschedule(asyncio.get_running_loop().time())
 
-    async def play(self, slug: str, pair: tuple[Path, Path], told: Collection[str] = (), pace: float = 1.0) -> None:
-        """Replay both runs, and return when they finish or `end()` is called.
+    async def play(
+        self, slug: str, pair: tuple[Path, Path], presented: Collection[str] = (), time_scale: float = 1.0
+    ) -> None:
+        """Replay the runs in the directories `pair`, and return when they finish or `stop` is called.
 
-        Sides in `told` have already been presented and appear complete immediately. `pace` is the time scale to replay
-        at, regardless of the scale of the recording.
+        Args:
+            presented: The sides whose step has passed. They appear complete immediately.
+            time_scale: The factor for all durations, so 2 plays at half speed. It replaces the recording's own scale.
         """
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(None) as self._cancel_scope:
-                    await self._play(slug, pair, told, pace)
+                    await self._play(slug, pair, presented, time_scale)
         finally:
             self._cancel_scope = None
 
-    async def _play(self, slug: str, pair: tuple[Path, Path], presented: Collection[str], pace: float) -> None:
+    async def _play(self, slug: str, pair: tuple[Path, Path], presented: Collection[str], time_scale: float) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load
         from scenarios.watch.description import load_updates
         from scenarios.watch.fold import fold_all
         from scenarios.watch.playback import Playback
 
-        card = load(slug).card
-        sides = {
-            side: Playback(await asyncio.to_thread(load_updates, card, run_dir))
+        spec = load(slug).card
+        playbacks = {
+            side: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
             for side, run_dir in zip(SIDES, pair, strict=True)
         }
         runs = {
-            side: fold_all(RunView(), playback.advance_to(playback.went_ns - 1)) for side, playback in sides.items()
+            side: fold_all(RunView(), playback.advance_to(playback.went_ns - 1)) for side, playback in playbacks.items()
         }
         session_dirs = self._view_owner.view.ours - {str(run_dir) for run_dir in pair}
         waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
         self._view_owner.know(
-            with_differences(replace(self._view_owner.view, runs=waiting, ours=session_dirs, chosen={}, by_hand=()))
+            with_differences(
+                replace(self._view_owner.view, runs=waiting, ours=session_dirs, overrides={}, manual_sides=())
+            )
         )
         async with asyncio.TaskGroup() as tasks:
             for side in SIDES:
-                tasks.create_task(self._play_side(side, sides[side], runs[side], 0.0 if side in presented else pace))
+                tasks.create_task(
+                    self._play_side(side, playbacks[side], runs[side], 0.0 if side in presented else time_scale)
+                )
 
-    async def _play_side(self, side: str, playback: Playback, run: RunView, pace: float) -> None:
-        """Replay one run at time scale `pace` once it is started, or all at once if `pace` is 0."""
-        if pace:
+    async def _play_side(self, side: str, playback: Playback, run: RunView, time_scale: float) -> None:
+        """Replay one run once its side is started, or all at once if `time_scale` is 0."""
+        if time_scale:
             await self._started[side].wait()
         from scenarios.watch.fold import fold_all
 
@@ -101,14 +112,15 @@ class PairPlayback:
         last_s = time.monotonic()
         while not playback.over:
             now_s = time.monotonic()
-            elapsed_s += 0.0 if self._is_paused else (now_s - last_s) * playback.scale / (pace or 1.0)
+            elapsed_s += 0.0 if self._is_frozen else (now_s - last_s) * playback.scale / (time_scale or 1.0)
             last_s = now_s
-            skip_ahead = not pace or run.ended_ns  # fast-forward through the shutdown
+            skip_ahead = not time_scale or run.ended_ns  # fast-forward through the shutdown
             run = fold_all(
                 run, playback.advance_to(sys.maxsize if skip_ahead else playback.went_ns + round(elapsed_s * 1e9))
             )
             view = self._view_owner.view
+            # Any nonzero freeze duration makes the screen show the run as frozen.
             self._view_owner.know(
-                with_differences(replace(view, runs={**view.runs, side: replace(run, stood_ns=int(self._is_paused))}))
+                with_differences(replace(view, runs={**view.runs, side: replace(run, stood_ns=int(self._is_frozen))}))
             )
-            await asyncio.sleep(PERIOD_S)
+            await asyncio.sleep(FRAME_INTERVAL_S)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textual.app import ComposeResult
 
-from tui.modes.demo.panes.steps import next_row
+from tui.modes.demo.panes.steps import presenter_status_row
 from tui.modes.incidents.view import IncidentView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
@@ -24,4 +24,4 @@ class DemoScreen(ModeScreen):
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)
-        return [next_row(view, ui)]
+        return [presenter_status_row(view, ui)]

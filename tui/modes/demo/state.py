@@ -11,35 +11,36 @@ class DemoState(ModeState, frozen=True):
     """The progress of a demo.
 
     Attributes:
-        stops: The slugs of the incidents on the agenda.
-        at: The index of the current incident.
-        step: The current step, one of `STEPS`.
-        each_s: The time planned for each incident.
-        left_s: The time left for this incident; negative when it overruns.
-        leaving: Whether the next `q` quits.
+        slugs: The names of the incidents on the agenda, in order.
+        index: The position of the current incident in `slugs`.
+        step: The current step, one of `STEPS`. "remedies" shows the possible fixes, and "canonical" the fixed run.
+        incident_duration_s: The time planned for each incident.
+        remaining_s: The time left for this incident; negative when it overruns.
+        quit_pending: Whether `q` has been pressed once, so that the next `q` quits.
         headlines: The agenda's label for each incident.
-        gone_s: The time since the demo started.
-        chosen: The index of the agenda's cursor, or -1 if the agenda is closed.
-        recorded: Whether to show only recordings.
-        stands: Whether the runs are frozen.
-        clears: Whether the displayed runs are being stopped to make way for new ones.
+        elapsed_s: The time since the demo started.
+        agenda_cursor: The index of the selected agenda entry, or -1 if the agenda is closed.
+        recorded_only: Whether to replay recordings instead of starting live runs.
+        frozen: Whether the runs are frozen.
+        discarding_runs: Whether the displayed runs are being stopped to make way for new ones.
     """
 
     STEPS: ClassVar = ("question", "broken", "remedies", "canonical", "lesson")
 
-    stops: tuple[str, ...] = ()
-    at: int = 0
+    slugs: tuple[str, ...] = ()
+    index: int = 0
     step: str = "question"
-    each_s: int = 240
-    left_s: int = 240
-    leaving: bool = False
+    incident_duration_s: int = 240
+    remaining_s: int = 240
+    quit_pending: bool = False
     headlines: tuple[str, ...] = ()
-    gone_s: int = 0
-    chosen: int = -1
-    recorded: bool = False
-    stands: bool = False
-    clears: bool = False
+    elapsed_s: int = 0
+    agenda_cursor: int = -1
+    recorded_only: bool = False
+    frozen: bool = False
+    discarding_runs: bool = False
 
     @property
     def slug(self) -> str:
-        return self.stops[self.at]
+        """The name of the current incident."""
+        return self.slugs[self.index]

@@ -1,4 +1,7 @@
-"""Completion and previews for the command line of an incident run. All functions are pure."""
+"""Tab completion and previews for the `:` prompt of an incident run, which takes commands such as `pause w1 2s`.
+
+`side` selects the run that receives the command: "broken", or "canonical" for the fixed variant.
+"""
 
 from __future__ import annotations
 
@@ -14,25 +17,28 @@ from tui.state import PreviewLine, hints
 VERBS = ("pause", "crash", "restart", "resume", "heal", "set", "partition", "isolate", "latency", "loss", *RUN_BY_NAME)
 
 
-def dialect(view: IncidentView, side: str) -> Dialect:
-    """Return the command dialect of a run: its processes, live settings, failpoints and editors."""
-    hot = {toggle.name: toggle.values for toggle in view.toggles if toggle.hot}
-    return incident_dialect(view.processes(side), hot, _failpoints(view, side), view.editors(side))
+def command_dialect(view: IncidentView, side: str) -> Dialect:
+    """Return the names that the command parser accepts for a run: processes, live settings, failpoints and editors.
+
+    Editors are the processes of a collaborative editing incident that accept the `type` command.
+    """
+    live_settings = {setting.name: setting.values for setting in view.settings if setting.live}
+    return incident_dialect(view.processes(side), live_settings, _failpoints(view, side), view.editors(side))
 
 
 def preview_lines(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
     """Return the preview lines for `text`: completions, usage, and the predicted effect or the parse error."""
-    partial = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in completions(view, side, text)]
-    lines = ["  ".join(partial)] if partial else []
+    next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in completions(view, side, text)]
+    lines = ["  ".join(next_words)] if next_words else []
     verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
     if verb is not None and verb.name in VERBS:
         lines.append(f"{verb.usage} — {verb.help}")
     if " " in text.strip():
         try:
-            effect = parse(text, dialect(view, side)).predicted_effect()
+            effect = parse(text, command_dialect(view, side)).predicted_effect()
             lines = [effect, *lines] if effect else lines
         except UsageError as error:
-            return (*hints(*lines[: bool(partial)]), PreviewLine(str(error), "warning"))
+            return (*hints(*lines[: bool(next_words)]), PreviewLine(str(error), "warning"))
     return hints(*lines)
 
 
@@ -43,30 +49,33 @@ def completions(view: IncidentView, side: str, text: str) -> list[str]:
     if not words:
         candidates: tuple[str, ...] = VERBS
     elif words[0] == "set":
-        named = next((toggle for toggle in view.toggles if toggle.name == words[-1]), None)
+        named_setting = next((setting for setting in view.settings if setting.name == words[-1]), None)
         if len(words) == 1:
-            candidates = tuple(toggle.name for toggle in view.toggles)
+            candidates = tuple(setting.name for setting in view.settings)
         else:
-            candidates = named.values if named is not None else ()
+            candidates = named_setting.values if named_setting is not None else ()
     elif words[0] == "arm":
         candidates = (_failpoints(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
         candidates = view.editors(side) if len(words) == 1 else ()
     elif words[0] in RUN_BY_NAME:
-        candidates = _links_with_proxy(view, side, words)
+        candidates = _complete_response_fault(view, side, words)
     else:
         candidates = view.processes(side)
-    lead = f"{stem} " if stem else ""
-    return [lead + word for word in candidates if word.startswith(partial) and word != partial]
+    prefix = f"{stem} " if stem else ""
+    return [prefix + word for word in candidates if word.startswith(partial) and word != partial]
 
 
-def _links_with_proxy(view: IncidentView, side: str, words: list[str]) -> tuple[str, ...]:
-    """Return candidates for the next word of `drop-response A > B`. Only links with an RPC proxy qualify."""
-    opened = _opened(view, side)
+def _complete_response_fault(view: IncidentView, side: str, words: list[str]) -> tuple[str, ...]:
+    """Return the candidates for the word after `words` in `drop-response A > B` or `hold-response A > B 800ms`.
+
+    These faults work only on a link that has an RPC proxy, so only the ends of such links are offered.
+    """
+    description = _run_description(view, side)
     run = view.runs.get(side)
-    clients = {member.name for member in opened.processes} if opened is not None else set()
+    names = {member.name for member in description.processes} if description is not None else set()
     links = (
-        [process.between for process in run.processes.values() if set(process.between) <= clients]
+        [process.between for process in run.processes.values() if set(process.between) <= names]
         if run is not None
         else []
     )
@@ -82,10 +91,10 @@ def _links_with_proxy(view: IncidentView, side: str, words: list[str]) -> tuple[
 
 
 def _failpoints(view: IncidentView, side: str) -> tuple[str, ...]:
-    opened = _opened(view, side)
-    return opened.failpoints if opened is not None else ()
+    description = _run_description(view, side)
+    return description.failpoints if description is not None else ()
 
 
-def _opened(view: IncidentView, side: str) -> RunDescription | None:
+def _run_description(view: IncidentView, side: str) -> RunDescription | None:
     run = view.runs.get(side)
     return run.opened if run is not None else None

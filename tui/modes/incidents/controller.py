@@ -1,5 +1,8 @@
 """The controller of the incident screens: handles keys and commands in the catalog and on the run screen.
 
+A side is a variant of the selected incident: "broken", or "canonical" for the fixed one. `IncidentRuns` does the
+loading and running.
+
 Invariants:
 - A command is not reported as done until the run responds.
 - A key acts on the incident that was selected when it was pressed, even if loading or a run is in progress.
@@ -18,10 +21,10 @@ from scenarios.records.outcome import variant_name
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from tui.modes.incidents import commands
 from tui.modes.incidents.copy_text import text_of_incident_row
-from tui.modes.incidents.reducer import IncidentItemChosen, after_new_view, with_existing_run_choices
+from tui.modes.incidents.reducer import SelectionChanged, after_new_view, with_existing_run_choices
 from tui.modes.incidents.search import SEARCH_VERB, IncidentSearch
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.summary import quit_sentence, verdicts
+from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
 from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
@@ -40,40 +43,40 @@ WRITE_HINT = "space or enter sends the word · esc closes"
 class IncidentController(Controller):
     """Handles the actions, cursor movement and prompts of the incident screens."""
 
-    def __init__(self, context: Context, runs_dir: Path, settings: Settings | None) -> None:
+    def __init__(self, context: Context, runs_dir: Path, defaults: Settings | None) -> None:
         super().__init__(context)
         store = context.store
         dashboard = context.dashboard
         self._runs_dir = runs_dir
-        self._settings = settings
-        self._pause = PausePrompt(store, "run-pause", self.ask)
-        self._line = CommandLine(
+        self._defaults = defaults
+        self._pause_prompt = PausePrompt(store, "run-pause", self.send_command)
+        self._command_line = CommandLine(
             store,
             dashboard,
             "run:",
             label=lambda: f"{variant_name(self._state.side)}:",
             offers=lambda text: commands.completions(self._view, self._state.side, text),
             explained=lambda text: commands.preview_lines(self._view, self._state.side, text),
-            give=self.ask,
+            give=self.send_command,
         )
         self._search = IncidentSearch(store, self._go_to)
         self.prompts = {
             SEARCH_VERB: self._search.answer,
-            "run-pause": self._pause.answer,
-            "run:": self._line.answer,
-            WRITE_VERB: self._answer_writing,
+            "run-pause": self._pause_prompt.answer,
+            "run:": self._command_line.answer,
+            WRITE_VERB: self._handle_editor_key,
         }
 
     @cached_property
     def runs(self) -> IncidentRuns:
-        """The incident runs. They are loaded on first use, because they need a fifth of all modules."""
+        """The manager of the runs. It is created on first use, because importing it would slow down startup."""
         from tui.modes.incidents.runs import IncidentRuns, Settings
 
         return IncidentRuns(
             self._runs_dir,
             self.publish,
-            lambda text, bad: self._dashboard.say(text, bad=bad),
-            self._settings or Settings(),
+            lambda text, is_error: self._dashboard.say(text, bad=is_error),
+            self._defaults or Settings(),
         )
 
     @property
@@ -99,26 +102,26 @@ class IncidentController(Controller):
 
     def row_text(self) -> str:
         pane = self._dashboard.pane()
-        if pane == "findings" and (records := self._records()):
+        if pane == "incident_verdict" and (records := self._records()):
             outcome = self._view.runs[self._state.side].outcome
             assert outcome is not None, "only a finished run has records"
             evidence = outcome.violations.evidence
-            violation = evidence[min(self._state.finding, len(evidence) - 1)]
+            violation = evidence[min(self._state.violation_index, len(evidence) - 1)]
             return "\n".join((violation.text, *(f"{where} {record}" for where, record in records)))
         return text_of_incident_row(pane, self._view, self._store.ui)
 
     def title(self) -> str:
-        text = verdicts(self._view)
+        text = summarize_verdicts(self._view)
         return f"{APP_NAME}: {text}" if text else APP_NAME
 
     def background_title(self) -> str:
-        running = self._view.running
+        running = self._view.running_view
         if running is None or running.card is None:
             return ""
-        return f"{APP_NAME}: {running.card.n:02} {'waiting for input' if running.asks else 'running'}"
+        return f"{APP_NAME}: {running.card.number:02} {'waiting for input' if running.awaits_input else 'running'}"
 
     def quit_notice(self) -> QuitNotice:
-        if self._view.running is None:
+        if self._view.running_view is None:
             return QuitNotice()
         wait = QuitOption(
             name="wait",
@@ -128,64 +131,63 @@ class IncidentController(Controller):
             hint="wait",
             explanation="w waits for the verdict, then quits.",
             begin=lambda: self._dashboard.say("waiting for the verdict before quitting; press q for other options"),
-            is_done=lambda: self._view.running is None,
+            is_done=lambda: self._view.running_view is None,
         )
-        return QuitNotice(quit_sentence(self._view), wait)
+        return QuitNotice(describe_interrupted_runs(self._view), wait)
 
     # ---- navigation -------------------------------------------------------------------------------------------------
 
     def enter(self) -> None:
         """Show the catalog. When entering from another mode while a manual run waits for input, show that run."""
-        running = self._view.running
+        running = self._view.running_view
         if self._store.ui.screen not in SCREENS:
             self._store.note(last=StatusText())  # the last action belongs to the previous mode
-            if running is not None and running.asks:
-                self._store.act(IncidentItemChosen("slug", running.slug))
-                self._load_chosen_incident()
+            if running is not None and running.awaits_input:
+                self._store.act(SelectionChanged("slug", running.slug))
+                self._load_selected_incident()
                 self._show_screen("run")
                 return
-        self._choose_first_incident()
+        self._select_initial_incident()
         self._show_screen("incidents")
         self._dashboard.begin(self._load(), "list")
 
     def watch(self, side: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
-        """Start one run immediately, with `settings` given as NAME=VALUE."""
-
-        self._choose_first_incident()
+        """Start one run immediately, for `run --watch`. `settings` are given as NAME=VALUE."""
+        self._select_initial_incident()
         slug = self._state.slug
 
         async def begin() -> None:
             await self._load()
-            for setting in settings:
-                toggle, _, value = setting.partition("=")
-                self.runs.choose(slug, side, toggle, value)
+            for assignment in settings:
+                name, _, value = assignment.partition("=")
+                self.runs.override_setting(slug, side, name, value)
             await self.runs.run(slug, (side,), without=without)
 
         self._dashboard.begin(begin(), "watch")
 
-    def visit(self, run_dir: Path) -> None:
+    def open_finished_run(self, run_dir: Path) -> None:
         """Open a finished run from its directory."""
 
         async def open_run() -> None:
             await self.runs.load()
             await self.runs.open(run_dir)
-            self._store.act(IncidentItemChosen("slug", self._view.slug))
+            self._store.act(SelectionChanged("slug", self._view.slug))
             first = next(iter(self._view.runs))
-            self._store.act(IncidentItemChosen("side", first if self._view.differences is None else SIDES[0]))
+            self._store.act(SelectionChanged("side", first if self._view.differences is None else SIDES[0]))
 
         self._dashboard.begin(open_run(), "visit")
 
-    def _choose_first_incident(self) -> None:
+    def _select_initial_incident(self) -> None:
         """Select an incident before the catalog has loaded, so that the next key already has a target."""
-        self.runs.list_reported()
-        listed = self._view.listed
-        if self._state.slug not in {line.slug for line in listed}:
-            self._store.act(IncidentItemChosen("slug", listed[0].slug))
+        self.runs.publish_preliminary_catalog()
+        catalog = self._view.listed
+        if self._state.slug not in {entry.slug for entry in catalog}:
+            self._store.act(SelectionChanged("slug", catalog[0].slug))
         self.runs.turn_to(self._state.slug)
 
     async def _load(self) -> None:
         await self.runs.load()
-        await self.runs.read(self._state.slug)
+        await self.runs.load_stored_runs(self._state.slug)
 
     def back(self) -> bool:
         """Go from a run to the catalog, or from the catalog to the lab if any. Return whether the screen changed."""
@@ -210,17 +212,19 @@ class IncidentController(Controller):
         ui = self._store.ui
         view = self._view
         if ui.screen == "incidents":
-            if self._dashboard.pane() == "incident_card":
+            if self._dashboard.pane() == "incident_details":
                 self._store.act(r.Scrolled(by))
             else:
-                self._move_selection("slug", tuple(line.slug for line in view.listed), by)
-                self._load_chosen_incident()
+                self._move_selection("slug", tuple(entry.slug for entry in view.listed), by)
+                self._load_selected_incident()
         elif self._dashboard.pane() == "toggles":
-            self._move_selection("toggle", tuple(toggle.name for toggle in view.toggles), by)
-        elif self._dashboard.pane() == "findings":
+            self._move_selection("toggle", tuple(setting.name for setting in view.settings), by)
+        elif self._dashboard.pane() == "incident_verdict":
             outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
-            self._store.act(IncidentItemChosen("finding", min(max(0, self._state.finding + by), max(0, count - 1))))
+            self._store.act(
+                SelectionChanged("violation_index", min(max(0, self._state.violation_index + by), max(0, count - 1)))
+            )
         else:
             self._move_selection("process", view.processes(self._state.side), by)
 
@@ -239,24 +243,24 @@ class IncidentController(Controller):
         self._store.act(r.PaneChosen(count, to=index))
 
     def _go_to(self, slug: str) -> None:
-        self._store.act(IncidentItemChosen("slug", slug))
-        self._load_chosen_incident()
+        self._store.act(SelectionChanged("slug", slug))
+        self._load_selected_incident()
 
-    def _load_chosen_incident(self) -> None:
+    def _load_selected_incident(self) -> None:
         switched = self._view.slug != self._state.slug
         self.runs.turn_to(self._state.slug)
         if switched:
             # Selections and the last action belong to the previous incident, even where names match.
-            self._store.act(IncidentItemChosen("process", ""))
-            self._store.act(IncidentItemChosen("toggle", ""))
+            self._store.act(SelectionChanged("process", ""))
+            self._store.act(SelectionChanged("toggle", ""))
             self._store.note(last=StatusText())
-        self._dashboard.begin(self.runs.read(self._state.slug), "look")
+        self._dashboard.begin(self.runs.load_stored_runs(self._state.slug), "look")
 
     def _move_selection(self, field: str, choices: tuple[str, ...], by: int) -> None:
         current = getattr(self._state, field)
         if choices:
             index = choices.index(current) + by if current in choices else 0
-            self._store.act(IncidentItemChosen(field, choices[min(max(0, index), len(choices) - 1)]))
+            self._store.act(SelectionChanged(field, choices[min(max(0, index), len(choices) - 1)]))
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
@@ -269,30 +273,30 @@ class IncidentController(Controller):
             "open": self._open,
             "find-incident": self._search.open,
             "run-broken": partial(self.run, ("broken",)),
-            "run-canonical": partial(self.run, ("canonical",)),
+            "run-fixed": partial(self.run, ("canonical",)),
             "run-both": partial(self.run, SIDES),
             "run-first": partial(self.run, SIDES),
-            "run-by-hand": partial(self.run, ("broken",), by_hand=True),
-            "end-run": self._end,
-            "side-broken": partial(self._store.act, IncidentItemChosen("side", "broken")),
-            "side-canonical": partial(self._store.act, IncidentItemChosen("side", "canonical")),
-            "flip": self._cycle_setting,
+            "run-manual": partial(self.run, ("broken",), manual=True),
+            "stop-run": self._stop_runs,
+            "side-broken": partial(self._store.act, SelectionChanged("side", "broken")),
+            "side-fixed": partial(self._store.act, SelectionChanged("side", "canonical")),
+            "change-setting": self._cycle_setting,
             "records": self._drill_down,
-            "let-happen": partial(self._answer, AS_PLANNED, "inject fault"),
-            "let-be": partial(self._answer, NO_FAULT, "skip fault"),
-            "act-pause": lambda: self._pause.open(self._state.process),
-            "act-crash": partial(self._command_on_process, "crash"),
-            "act-restart": partial(self._command_on_process, "restart"),
-            "act-heal": partial(self._command_on_process, "heal"),
-            "write": self._write,
-            "act-command": self._line.open,
+            "inject-fault": partial(self._answer_fault_prompt, AS_PLANNED, "inject fault"),
+            "skip-fault": partial(self._answer_fault_prompt, NO_FAULT, "skip fault"),
+            "act-pause": lambda: self._pause_prompt.open(self._state.process),
+            "act-crash": partial(self._send_process_command, "crash"),
+            "act-restart": partial(self._send_process_command, "restart"),
+            "act-heal": partial(self._send_process_command, "heal"),
+            "write": self._open_editor_prompt,
+            "act-command": self._command_line.open,
         }
 
     def _open(self) -> None:
         self._show_screen("run")
         if self._view.differences is not None:
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=COMPARISON_PANE))
-        self._load_chosen_incident()
+        self._load_selected_incident()
 
     def _drill_down(self) -> None:
         """Drill down from the comparison to all rows, or from a violation to its raw records."""
@@ -305,48 +309,48 @@ class IncidentController(Controller):
 
     def _records(self) -> list[tuple[str, str]]:
         """Return the raw records behind the selected violation."""
-        return self.runs.raw(self._state.side, self._state.finding)
+        return self.runs.violation_records(self._state.side, self._state.violation_index)
 
-    def run(self, sides: tuple[str, ...], *, by_hand: bool = False) -> None:
-        """Show the run screen and start the given sides. With `by_hand`, the user injects the faults."""
+    def run(self, sides: tuple[str, ...], *, manual: bool = False) -> None:
+        """Show the run screen and start the given sides. In a `manual` run, the user chooses the faults."""
         side = self._state.side if self._state.side in sides else sides[0]
         self._show_screen("run")
-        self._store.act(IncidentItemChosen("side", side))
+        self._store.act(SelectionChanged("side", side))
         self._store.note(last=StatusText())  # "for the next run" no longer applies
-        self._dashboard.begin(self.runs.run(self._state.slug, sides, by_hand=by_hand), "run")
+        self._dashboard.begin(self.runs.run(self._state.slug, sides, manual=manual), "run")
 
-    def _end(self) -> None:
+    def _stop_runs(self) -> None:
         """Stop the runs of the selected incident."""
         view = self._view
-        if view.elsewhere is not None:
+        if view.background_view is not None:
             self._dashboard.say(
-                f"{view.elsewhere.slug} is the running incident: select it and press s to stop it", bad=True
+                f"{view.background_view.slug} is the running incident: select it and press s to stop it", bad=True
             )
         else:
-            self._dashboard.begin(self.runs.end(), "end")
+            self._dashboard.begin(self.runs.stop(), "end")
 
     def _cycle_setting(self) -> None:
         """Change the selected setting to its next value, in the current run or for the next one."""
         view = self._view
-        toggle = next((candidate for candidate in view.toggles if candidate.name == self._state.toggle), None)
-        if toggle is None:
+        setting = next((candidate for candidate in view.settings if candidate.name == self._state.toggle), None)
+        if setting is None:
             self._dashboard.say("this incident has no settings", bad=True)
             return
-        if view.accepts_commands(self._state.side) and not toggle.hot:
-            self._dashboard.say(f"{toggle.name} is not a live setting: change it after the run ends", bad=True)
+        if view.accepts_commands(self._state.side) and not setting.live:
+            self._dashboard.say(f"{setting.name} is not a live setting: change it after the run ends", bad=True)
             return
-        values = view.next_values(toggle, self._state.side)
+        values = view.next_values(setting, self._state.side)
         if view.accepts_commands(self._state.side):
-            self.ask(f"set {toggle.name} {values[0]}")
+            self.send_command(f"set {setting.name} {values[0]}")
         else:
-            self._set_first_valid(toggle.name, values)
+            self._set_first_valid(setting.name, values)
 
-    def _set_first_valid(self, toggle: str, values: tuple[str, ...]) -> None:
+    def _set_first_valid(self, name: str, values: tuple[str, ...]) -> None:
         """Set the first value that is compatible with the other settings, so that cycling never gets stuck."""
         first_error = ""
         for value in values:
             try:
-                self._set_for_next_run(toggle, value)
+                self._set_for_next_run(name, value)
             except UsageError as error:
                 first_error = first_error or str(error)
             else:
@@ -354,22 +358,20 @@ class IncidentController(Controller):
         if first_error:
             self._dashboard.say(first_error, bad=True)
 
-    def _set_for_next_run(self, toggle: str, value: str) -> None:
+    def _set_for_next_run(self, name: str, value: str) -> None:
         side = self._state.side
-        self.runs.choose(self._state.slug, side, toggle, value)
-        self._store.note(
-            last=StatusText(f"{toggle}={value} for the next {variant_name(self._state.side)} run", f"{toggle}={value}")
-        )
+        self.runs.override_setting(self._state.slug, side, name, value)
+        self._store.note(last=StatusText(f"{name}={value} for the next {variant_name(side)} run", f"{name}={value}"))
 
-    def _answer(self, answer: str, text: str) -> None:
+    def _answer_fault_prompt(self, answer: str, text: str) -> None:
         """Answer a manual run's fault prompt, and show `text` as the last action."""
-        self.runs.ask(self._state.slug, self._state.side, answer)
+        self.runs.send_command(self._state.slug, self._state.side, answer)
         self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
 
-    def _command_on_process(self, verb: str) -> None:
-        self.ask(f"{verb} {self._state.process}")
+    def _send_process_command(self, verb: str) -> None:
+        self.send_command(f"{verb} {self._state.process}")
 
-    def ask(self, text: str) -> None:
+    def send_command(self, text: str) -> None:
         """Send a command to the selected run. If no run is in progress, `set` applies to the next run."""
         view = self._view
         try:
@@ -382,25 +384,26 @@ class IncidentController(Controller):
             ):
                 self._set_for_next_run(words[1], words[2])
                 return
-            parse(text, commands.dialect(view, self._state.side))
-            self.runs.ask(self._state.slug, self._state.side, text)
+            parse(text, commands.command_dialect(view, self._state.side))
+            self.runs.send_command(self._state.slug, self._state.side, text)
             self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
         except UsageError as error:
             self._dashboard.say(str(error), bad=True)
 
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
-    def _write(self) -> None:
-        """Open a prompt that sends each word as soon as it is complete, so that other editors see it arrive."""
+    def _open_editor_prompt(self) -> None:
+        """Open a prompt for typing into a collaborative editor. Each word is sent as soon as it is complete."""
         if name := self._state.editor:
             self._store.act(r.PromptOpened(Prompt(WRITE_VERB, f"{name} writes:", "", hints(WRITE_HINT))))
         else:
             self._dashboard.say("no editor is running", bad=True)
 
-    def _answer_writing(self, prompt: Prompt, key: str, character: str) -> None:
+    def _handle_editor_key(self, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key press in the editor prompt: space and enter send the typed word."""
         if key not in ("space", "enter"):
             self._store.act(r.PromptKeyTyped(key, character))
             return
         if word := prompt.value.strip():
-            self.ask(f"type {self._state.editor} {word}")
-        self._write()
+            self.send_command(f"type {self._state.editor} {word}")
+        self._open_editor_prompt()

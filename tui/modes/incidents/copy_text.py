@@ -1,4 +1,4 @@
-"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+"""The text that the copy key puts on the clipboard on the incident screens. Unlike a pane, it is never truncated."""
 
 from __future__ import annotations
 
@@ -22,9 +22,11 @@ def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
     if ui.screen != "run":
         return text_of(details.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
     if pane == "toggles" or run is None or run.opened is None:
-        return f"{state.toggle}={view.shown_settings(state.side).get(state.toggle, '')}" if state.toggle else ""
-    opened = run.opened
-    variant = {toggle.name: getattr(toggle, opened.variant) for toggle in view.toggles}
-    changed = [f"--set={name}={value}" for name, value in opened.toggles.items() if value != variant.get(name, value)]
-    argv = ["faultline", "run", opened.slug, "--variant", variant_name(opened.variant), *changed]
-    return shlex.join([*argv, "--seed", str(opened.seed), "--scale", f"{opened.scale:g}"])
+        return f"{state.toggle}={view.shown_values(state.side).get(state.toggle, '')}" if state.toggle else ""
+    description = run.opened
+    variant = {setting.name: setting.default(description.variant) for setting in view.settings}
+    changed = [
+        f"--set={name}={value}" for name, value in description.toggles.items() if value != variant.get(name, value)
+    ]
+    argv = ["faultline", "run", description.slug, "--variant", variant_name(description.variant), *changed]
+    return shlex.join([*argv, "--seed", str(description.seed), "--scale", f"{description.scale:g}"])

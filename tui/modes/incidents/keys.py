@@ -10,13 +10,14 @@ from tui.state import UiState
 
 TOPICS = {"incidents": "Incidents"}
 
+# Each group maps action names to priorities. A narrow footer drops the highest numbers first.
 _FOOTER_GROUPS = (
-    {"open": 1, "run-broken": 1, "run-canonical": 2, "run-both": 1, "run-by-hand": 2, "end-run": 1},
+    {"open": 1, "run-broken": 1, "run-fixed": 2, "run-both": 1, "run-manual": 2, "stop-run": 1},
     {
-        "let-happen": 0,
-        "let-be": 0,
+        "inject-fault": 0,
+        "skip-fault": 0,
         "side-broken": 4,
-        "flip": 2,
+        "change-setting": 2,
         "records": 5,
         "act-pause": 2,
         "act-crash": 2,
@@ -28,8 +29,8 @@ _FOOTER_GROUPS = (
     GENERAL_KEYS,
 )
 # Actions that the footer shows only while no run is in progress, and only while one is.
-WHILE_NOTHING_RUNS = frozenset({"run-broken", "run-canonical", "run-both", "run-by-hand", "records"})
-WHILE_IT_RUNS = frozenset({"end-run", "act-pause", "act-crash", "act-restart", "act-heal", "write", "act-command"})
+IDLE_ACTIONS = frozenset({"run-broken", "run-fixed", "run-both", "run-manual", "records"})
+RUNNING_ACTIONS = frozenset({"stop-run", "act-pause", "act-crash", "act-restart", "act-heal", "write", "act-command"})
 
 ACTIONS = (
     Action(
@@ -74,7 +75,7 @@ ACTIONS = (
         about="Run the broken variant with real processes.",
     ),
     Action(
-        name="run-canonical",
+        name="run-fixed",
         scope="incidents",
         keys=("c",),
         shown="c",
@@ -96,7 +97,7 @@ ACTIONS = (
         keywords="compare the broken and fixed runs",
     ),
     Action(
-        name="run-by-hand",
+        name="run-manual",
         scope="incidents",
         keys=("m",),
         shown="m",
@@ -107,7 +108,7 @@ ACTIONS = (
         keywords="inject the faults manually",
     ),
     Action(
-        name="end-run",
+        name="stop-run",
         scope="incidents",
         keys=("s",),
         shown="s",
@@ -127,7 +128,7 @@ ACTIONS = (
         about="Select the broken (←) or fixed (→) run. Keys act on the selected run.",
     ),
     Action(
-        name="side-canonical",
+        name="side-fixed",
         scope="run",
         keys=("right",),
         shown="→",
@@ -136,7 +137,7 @@ ACTIONS = (
         about="Select the fixed run.",
     ),
     Action(
-        name="flip",
+        name="change-setting",
         scope="run",
         keys=("t",),
         shown="t",
@@ -235,7 +236,7 @@ ACTIONS = (
         keywords="type a command for the run",
     ),
     Action(
-        name="let-happen",
+        name="inject-fault",
         scope="manual-run",
         keys=("enter",),
         shown="enter",
@@ -245,7 +246,7 @@ ACTIONS = (
         about="In a manual run: inject the fault from the original incident.",
     ),
     Action(
-        name="let-be",
+        name="skip-fault",
         scope="manual-run",
         keys=("space",),
         shown="space",
@@ -258,32 +259,34 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
+    """Return the scopes whose actions are available on the current screen."""
     if ui.screen != "run":
         return SHELL_SCOPES | {"incidents", "catalog"}
     state = ui.of(IncidentState)
     active = {"incidents", "run"}
-    if state.asks:
+    if state.prompt_target:
         active.add("manual-run")
-    if state.untried:
+    if state.has_no_runs:
         active.add("untried")
     return SHELL_SCOPES | active
 
 
 def footer(ui: UiState) -> Footer:
+    """Return the footer, without the actions that do not apply in the current state."""
     state = ui.of(IncidentState)
     hidden: set[str] = set()
     if ui.screen == "run":
-        hidden |= WHILE_NOTHING_RUNS if state.going else WHILE_IT_RUNS
+        hidden |= IDLE_ACTIONS if state.going else RUNNING_ACTIONS
     elif not state.going:
-        hidden.add("end-run")
-    if state.untried:
+        hidden.add("stop-run")
+    if state.has_no_runs:
         hidden.add("records")
-    if state.calm:
-        hidden.add("run-by-hand")  # there is no fault to decide on
-    if state.asks:
+    if state.has_no_faults:
+        hidden.add("run-manual")  # there is no fault to decide on
+    if state.prompt_target:
         hidden |= {"act-heal", "act-restart"}  # the whole run is frozen, so one process cannot be resumed
     if state.cold:
-        hidden.add("flip")
+        hidden.add("change-setting")
     if not state.editor:
         hidden.add("write")
-    return Footer(_FOOTER_GROUPS, hidden, labels={"flip": state.turn})
+    return Footer(_FOOTER_GROUPS, hidden, labels={"change-setting": state.turn})

@@ -1,9 +1,9 @@
-"""The legends of the incident screens."""
+"""The symbols of the incident screens and their meanings, as listed in the help."""
 
 from __future__ import annotations
 
 from tui.modes.incidents.panes import timeline
-from tui.modes.incidents.panes.run_status import CHANGED
+from tui.modes.incidents.panes.run_status import CHANGED_MARK
 from tui.modes.incidents.panes.strips import MARK, SHADES
 from tui.modes.incidents.panes.values import CAUSED_BY_FAULT
 from tui.widgets.legend import Legend, Symbol, node_symbol
@@ -32,7 +32,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol(*CAUSED_BY_FAULT, "expected effect of the fault"),
             Symbol("".join(dict.fromkeys(SHADES)), "text", "low to high values"),
             Symbol(MARK, "accent", "highlighted position in a row"),
-            Symbol(CHANGED, "warn", "run with changed settings"),
+            Symbol(CHANGED_MARK, "warn", "run with changed settings"),
             Symbol("→", "accent", "value for the next run"),
             Symbol("·", "dim", "no value"),
             Symbol("live", "warn", "setting can change during a run"),

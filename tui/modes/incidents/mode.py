@@ -1,4 +1,4 @@
-"""The declaration of the incidents mode."""
+"""Registers the incidents mode with the dashboard shell: its screens, panes, keys and controller."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class IncidentsMode(Mode["IncidentController"]):
-    """The incident catalog and the runs of an incident. Runs are stored in `runs_dir` and started with `settings`."""
+    """The incident catalog and the runs of an incident. Runs are stored in `runs_dir` and started with `defaults`."""
 
     name = "incidents"
     screens = {
@@ -24,32 +24,32 @@ class IncidentsMode(Mode["IncidentController"]):
         "run": "tui.modes.incidents.screens.run:RunScreen",
     }
     overlays = {"records": "tui.modes.incidents.screens.records:RecordsScreen"}
-    curves = frozenset({"course", "broken", "canonical"})
+    curves = frozenset({"incident_timeline", "broken", "canonical"})
     panes = {
         "broken": "tui.modes.incidents.panes.broken",
         "incidents": "tui.modes.incidents.panes.catalog",
-        "incident_card": "tui.modes.incidents.panes.details",
+        "incident_details": "tui.modes.incidents.panes.details",
         "differences": "tui.modes.incidents.panes.differences",
         "canonical": "tui.modes.incidents.panes.fixed",
         "incident_narrator": "tui.modes.incidents.panes.narrator",
         "incident_pulse": "tui.modes.incidents.panes.pulse",
         "toggles": "tui.modes.incidents.panes.settings",
-        "course": "tui.modes.incidents.panes.timeline",
+        "incident_timeline": "tui.modes.incidents.panes.timeline",
         "incident_title": "tui.modes.incidents.panes.title",
-        "findings": "tui.modes.incidents.panes.verdict",
+        "incident_verdict": "tui.modes.incidents.panes.verdict",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions = keys.ACTIONS
     topics = keys.TOPICS
 
-    def __init__(self, runs_dir: Path = Path(), settings: Settings | None = None) -> None:
+    def __init__(self, runs_dir: Path = Path(), defaults: Settings | None = None) -> None:
         self._runs_dir = runs_dir
-        self._settings = settings
+        self._defaults = defaults
 
     def create_controller(self, context: Context) -> IncidentController:
         from tui.modes.incidents.controller import IncidentController
 
-        return IncidentController(context, self._runs_dir, self._settings)
+        return IncidentController(context, self._runs_dir, self._defaults)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
         return keys.scopes(ui)

@@ -1,4 +1,4 @@
-"""The display and selection order of a run's processes: fault targets, then clients, then the rest."""
+"""The order in which an incident run's processes are listed: fault targets first, then clients, then the rest."""
 
 from __future__ import annotations
 
@@ -9,18 +9,21 @@ from scenarios.watch.run_view import ProcessSeen, RunView
 
 def ordered_processes(run: RunView) -> list[ProcessSeen]:
     """Return the processes in display order, or none if the run has not announced them yet."""
-    opened = run.opened
-    if opened is None:
+    description = run.opened
+    if description is None:
         return []
     # `strikes` is false for a planned fault that the run's settings disable.
-    targets = [*(fault.target for fault in run.faults), *(planned.target for planned in opened.plan if planned.strikes)]
+    targets = [
+        *(fault.target for fault in run.faults),
+        *(planned.target for planned in description.plan if planned.strikes),
+    ]
     # `fault.who` resolves roles such as "kv.leader" to processes.
     affected = [name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.who]
-    touched = {*affected, *(name for target in targets for name in _processes_in_target(target))}
-    clients = {member.name for member in opened.processes if member.client}
+    targeted = {*affected, *(name for target in targets for name in _processes_in_target(target))}
+    clients = {member.name for member in description.processes if member.client}
 
     def sort_key(process: ProcessSeen) -> tuple[bool, bool, str, int]:
-        return process.name not in touched, process.name not in clients, *_name_and_number(process.name)
+        return process.name not in targeted, process.name not in clients, *_name_and_number(process.name)
 
     return sorted(run.processes.values(), key=sort_key)
 

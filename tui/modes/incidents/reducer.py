@@ -1,24 +1,28 @@
-"""Pure changes to the UI state of the incidents mode. A selection that no longer exists moves to one that does."""
+"""Pure functions that update the UI state of the incidents mode when the user selects something or the view changes.
+
+A side is a variant of the incident: "broken", or "canonical" for the fixed one. Panes 1 and 2 of the run screen show
+the two sides. A selection that no longer exists moves to one that does.
+"""
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView, Toggle
+from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView, SettingInfo
 from tui.shell.reducer import ModeChange
 from tui.state import UiState
 
 
-class IncidentItemChosen(ModeChange, frozen=True):
-    """Sets the "slug", "side", "process", "toggle" or "finding" field. If a side's pane is focused, focus follows."""
+class SelectionChanged(ModeChange, frozen=True):
+    """Sets one selection field of `IncidentState`. If a side's pane has the focus, the focus follows the side."""
 
-    what: str
+    field: str
     value: str | int
 
     def apply(self, ui: UiState) -> UiState:
-        ui = ui.changed(IncidentState, **{self.what: self.value})
-        if self.what == "side" and ui.screen == "run" and ui.pane <= len(SIDES):
+        ui = ui.changed(IncidentState, **{self.field: self.value})
+        if self.field == "side" and ui.screen == "run" and ui.pane <= len(SIDES):
             return replace(ui, pane=1 + SIDES.index(ui.of(IncidentState).side))
         return ui
 
@@ -28,75 +32,79 @@ def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState
     if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(SIDES):
         # Fixes are tried on the broken side, whichever side ran last.
         ui = replace(ui, pane=COMPARISON_PANE).changed(IncidentState, side="broken")
-    running = new.running
-    waiting = f"{running.card.n:02}" if running is not None and running.card is not None and running.asks else ""
+    running = new.running_view
+    waiting = (
+        f"{running.card.number:02}" if running is not None and running.card is not None and running.awaits_input else ""
+    )
     return ui if waiting == ui.waiting else replace(ui, waiting=waiting)
 
 
-def with_existing_run_choices(ui: UiState, incidents: IncidentView) -> UiState:
+def with_existing_run_choices(ui: UiState, view: IncidentView) -> UiState:
     """Return the UI state with valid selections and with the facts that the keys and footer depend on."""
     state = ui.of(IncidentState)
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
-    going = side in incidents.going
-    offers = incidents.runs[side].asks if going and side in incidents.runs else ()
-    processes = incidents.processes(side)
+    is_running = side in view.going
+    offers = view.runs[side].asks if is_running and side in view.runs else ()
+    processes = view.processes(side)
     # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
-    has_started = not going or side not in incidents.runs or incidents.runs[side].went_ns > 0
+    has_started = not is_running or side not in view.runs or view.runs[side].went_ns > 0
     process = state.process if state.process in processes or not processes else processes[0] if has_started else ""
     offer_target = offers[0].target if offers else ""
-    if offer_target != state.asks and offer_target in processes:
+    if offer_target != state.prompt_target and offer_target in processes:
         process = offer_target
-    editors = incidents.editors(side) if going else ()
-    toggle = _selected_setting(state, incidents, side, going=going)
+    editors = view.editors(side) if is_running else ()
+    setting = _selected_setting(state, view, side, is_running=is_running)
     return ui.changed(
         IncidentState,
         side=side,
         process=process,
-        toggle=toggle.name if toggle is not None else "",
-        turn=_setting_key_labels(toggle, incidents, side, going=going),
+        toggle=setting.name if setting is not None else "",
+        turn=_setting_key_labels(setting, view, side, is_running=is_running),
         editor=process if process in editors else next(iter(editors), ""),
-        cold=not any(toggle.hot or not going for toggle in incidents.toggles),
-        asks=offer_target,
-        going=bool(incidents.going or incidents.waiting),
-        untried=incidents.untried,
-        calm=incidents.card is not None and incidents.card.built and not incidents.card.deeds,
+        cold=not any(setting.live or not is_running for setting in view.settings),
+        prompt_target=offer_target,
+        going=bool(view.going or view.queued_sides),
+        has_no_runs=view.has_no_runs,
+        has_no_faults=view.card is not None and view.card.implemented and not view.card.fault_kinds,
     )
 
 
-def _selected_setting(state: IncidentState, incidents: IncidentView, side: str, *, going: bool) -> Toggle | None:
+def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
     """Keep the selected setting, or pick the most useful one if the selection is missing or no longer useful.
 
     When a run starts, a live setting replaces one that is not live. When a run ends, the selection moves to the missing
     part of the minimal fix, unless the user was trying an unrelated setting or the fix is complete.
     """
-    run_starts = incidents.busy and not state.going
-    run_ends = state.going and not incidents.busy
-    fix = dict(setting.split("=", 1) for setting in incidents.card.cure) if incidents.card is not None else {}
-    shown = incidents.shown_settings(side)
-    missing = [name for name, value in fix.items() if shown.get(name) != value]
-    chosen = next((toggle for toggle in incidents.toggles if toggle.name == state.toggle), None)
-    if chosen is not None:
-        not_live = run_starts and not chosen.hot and any(toggle.hot for toggle in incidents.toggles)
-        modified = shown.get(chosen.name) != getattr(chosen, side)
-        if not (not_live or (run_ends and (not modified or (missing and chosen.name in fix)))):
-            return chosen
-    going = going or run_starts
+    run_starts = view.busy and not state.going
+    run_ends = state.going and not view.busy
+    fix = dict(assignment.split("=", 1) for assignment in view.card.minimal_fix) if view.card is not None else {}
+    values = view.shown_values(side)
+    missing = [name for name, value in fix.items() if values.get(name) != value]
+    selected = next((setting for setting in view.settings if setting.name == state.toggle), None)
+    if selected is not None:
+        not_live = run_starts and not selected.live and any(setting.live for setting in view.settings)
+        modified = values.get(selected.name) != selected.default(side)
+        if not (not_live or (run_ends and (not modified or (missing and selected.name in fix)))):
+            return selected
+    is_running = is_running or run_starts
     return min(
-        incidents.toggles,
-        key=lambda toggle: (
-            going and not toggle.hot,
-            toggle.name not in missing,
-            toggle.name not in fix,
-            toggle.broken == toggle.canonical,
+        view.settings,
+        key=lambda setting: (
+            is_running and not setting.live,
+            setting.name not in missing,
+            setting.name not in fix,
+            setting.broken == setting.fixed,
         ),
         default=None,
     )
 
 
-def _setting_key_labels(toggle: Toggle | None, incidents: IncidentView, side: str, *, going: bool) -> tuple[str, ...]:
-    """Return the labels for what `t` would do now, longest first; none if the setting cannot be changed."""
-    if toggle is None or (going and not toggle.hot):
+def _setting_key_labels(
+    setting: SettingInfo | None, view: IncidentView, side: str, *, is_running: bool
+) -> tuple[str, ...]:
+    """Return footer labels for the `t` key's next change, longest first, or none if the setting cannot change now."""
+    if setting is None or (is_running and not setting.live):
         return ()
-    value = incidents.next_values(toggle, side)[0]
-    return f"{toggle.name} → {value}", f"→ {value}", toggle.name
+    value = view.next_values(setting, side)[0]
+    return f"{setting.name} → {value}", f"→ {value}", setting.name

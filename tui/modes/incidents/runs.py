@@ -1,12 +1,12 @@
 """Loads, starts, controls and stops the dashboard's incident runs, and publishes their state as `IncidentView`s.
 
-A side is one of the two variants: "broken" or "canonical" (the fixed variant). A slug identifies an incident.
+A slug is an incident's name. A side is one of its two variants: "broken", or "canonical" for the fixed one.
 
 Invariants:
-- Each run has its own runner process. Closing the session stops the run.
+- Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
 - The two variants run in parallel, unless the spec marks the incident as timing-sensitive.
-- Both variants use the same seed, also when one is rerun or started later.
-- Every request names its incident, and its results are stored with that incident whichever one is selected.
+- Both variants use the same seed, even if one is rerun or started later.
+- Every request names its incident, and the results are stored with that incident even if another one is selected.
 """
 
 from __future__ import annotations
@@ -36,14 +36,14 @@ from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFin
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.time_scale import measure_scale, overload_warning, retry_scale, scale_notice
-from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentCard, IncidentView, Toggle, with_differences
+from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentDetails, IncidentView, SettingInfo, with_differences
 
 SEED_BITS = 16
-ENDED = "it was stopped early"
+STOPPED_EARLY = "it was stopped early"
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """Options that apply to every run."""
+    """The command-line options that apply to every run of a dashboard."""
 
     seed: int | None = None  # None: random for each pair
     scale: float | None = None  # None: measured from the machine's load when a run starts
@@ -53,46 +53,50 @@ class Settings(msgspec.Struct, frozen=True):
 class IncidentRuns:
     """Manages the incident runs of one dashboard.
 
-    `view` describes the selected incident. `changed(view)` is called after each update, and `say(text, bad)` for
-    notifications.
+    `view` describes the selected incident. `on_change(view)` is called after each update, and `notify(text, is_error)`
+    with each message for the user.
     """
 
     def __init__(
-        self, runs: Path, changed: Callable[[IncidentView], None], say: Callable[[str, bool], None], settings: Settings
+        self,
+        runs_dir: Path,
+        on_change: Callable[[IncidentView], None],
+        notify: Callable[[str, bool], None],
+        defaults: Settings,
     ) -> None:
         self.view = IncidentView()
-        self._runs_dir = runs
-        self._changed = changed
-        self._notify = say
-        self._settings = settings
-        self.newest: dict[tuple[str, str], RunView] = {}  # (slug, side) -> its newest run of this session
+        self._runs_dir = runs_dir
+        self._on_change = on_change
+        self._notify = notify
+        self._defaults = defaults
+        self.latest_runs: dict[tuple[str, str], RunView] = {}  # (slug, side) -> its newest run of this session
         self._sessions: dict[str, RunSession] = {}
-        self._unanswered_commands: dict[tuple[str, int], str] = {}
-        self._closing = False
+        self._unanswered_commands: dict[tuple[str, int], str] = {}  # (side, request number) -> command
+        self._is_closing = False
         self._is_cancelled = False
-        self._released_sides: set[str] = set()
+        self._released_sides: set[str] = set()  # sides whose held workload may start
         self._other_views: dict[str, IncidentView] = {}  # slug -> view, for incidents that are not selected
-        self._slug_read = ""  # the incident whose stored runs have been read since it was selected
-        self._reading = asyncio.Lock()
+        self._loaded_slug = ""  # the incident whose stored runs have been read since it was selected
+        self._load_lock = asyncio.Lock()
         self._idle = asyncio.Event()  # set when the previous run has shut down
-        self._loaded = False
+        self._is_catalog_loaded = False
 
     def know(self, view: IncidentView) -> None:
         """Replace and publish the current view."""
         self.view = view
-        self._changed(view)
+        self._on_change(view)
 
     def _view_of(self, slug: str) -> IncidentView:
         """Return the view of any incident, selected or not."""
         if slug == self.view.slug:
             return self.view
-        return self._other_views[slug] if slug in self._other_views else self._first_view(entry(slug))
+        return self._other_views[slug] if slug in self._other_views else self._initial_view(entry(slug))
 
-    def _first_view(self, incident: Entry) -> IncidentView:
+    def _initial_view(self, incident: Entry) -> IncidentView:
         """Build the initial view of an incident."""
         return IncidentView(
             card=build_incident_card(incident),
-            expected_s=typical_durations_s(incident.card, self._settings.scale or 1.0)
+            expected_s=typical_durations_s(incident.card, self._defaults.scale or 1.0)
             if incident.card is not None
             else {},
         )
@@ -106,31 +110,33 @@ class IncidentRuns:
             self.know(view)
         else:
             self._other_views[slug] = view
-            self.know(replace(self.view, elsewhere=view if view.busy else None))
+            self.know(replace(self.view, background_view=view if view.busy else None))
 
     # ---- catalog and stored runs ------------------------------------------------------------------------------------
 
-    def list_reported(self) -> None:
-        """Publish a preliminary catalog without specs or verdicts, for use until `load` finishes."""
+    def publish_preliminary_catalog(self) -> None:
+        """Publish a catalog without specs or verdicts, to display until `load_catalog` finishes."""
         if not self.view.listed:
             self.know(
                 replace(
                     self.view,
-                    listed=tuple(build_catalog_entry(Entry(row, None), self._runs_dir, read=False) for row in rows()),
+                    listed=tuple(
+                        build_catalog_entry(Entry(row, None), self._runs_dir, spec_loaded=False) for row in rows()
+                    ),
                 )
             )
 
     async def load(self) -> None:
         """Load the catalog with the latest verdicts, once."""
-        if not self._loaded:
-            self._loaded = True
-            listed = await asyncio.to_thread(self._read_list)
-            self.know(replace(self.view, listed=listed))
+        if not self._is_catalog_loaded:
+            self._is_catalog_loaded = True
+            catalog = await asyncio.to_thread(self._read_catalog)
+            self.know(replace(self.view, listed=catalog))
 
-    def _read_list(self) -> tuple[CatalogEntry, ...]:
+    def _read_catalog(self) -> tuple[CatalogEntry, ...]:
         specs = read_all()
-        for why in errors_of_unlisted(specs):
-            self._notify(why, True)
+        for message in errors_of_unlisted(specs):
+            self._notify(message, True)
         return tuple(build_catalog_entry(incident, self._runs_dir) for incident in entries(specs))
 
     def turn_to(self, slug: str) -> None:
@@ -139,31 +145,31 @@ class IncidentRuns:
         if slug == previous.slug:
             return
         if previous.slug:
-            self._other_views[previous.slug] = replace(previous, listed=(), elsewhere=None)
+            self._other_views[previous.slug] = replace(previous, listed=(), background_view=None)
         view = self._view_of(slug)
-        elsewhere = previous if previous.busy else previous.elsewhere if not view.busy else None
-        self._slug_read = ""
-        self.know(replace(view, listed=previous.listed, elsewhere=elsewhere))
+        background_view = previous if previous.busy else previous.background_view if not view.busy else None
+        self._loaded_slug = ""
+        self.know(replace(view, listed=previous.listed, background_view=background_view))
 
     async def look(self, slug: str) -> None:
         """Select an incident and read its stored runs."""
         self.turn_to(slug)
-        await self.read(slug)
+        await self.load_stored_runs(slug)
 
-    async def read(self, slug: str) -> None:
+    async def load_stored_runs(self, slug: str) -> None:
         """Read the latest stored runs of `slug` if it is still selected. Runs of this session take precedence."""
-        async with self._reading:
-            if slug != self.view.slug or slug == self._slug_read:
+        async with self._load_lock:
+            if slug != self.view.slug or slug == self._loaded_slug:
                 return
-            self._slug_read = slug
+            self._loaded_slug = slug
             stored_runs = await asyncio.to_thread(self._read_last_runs, slug)
             view = self._view_of(slug)
             session_runs = {side: run for side, run in view.runs.items() if not view.is_from_earlier_session(side)}
             self._update_view(
                 slug,
-                runs={side: run for side, run in stored_runs.items() if side not in (*view.going, *view.waiting)}
+                runs={side: run for side, run in stored_runs.items() if side not in (*view.going, *view.queued_sides)}
                 | session_runs,
-                read=True,
+                stored_runs_loaded=True,
             )
 
     def _read_last_runs(self, slug: str) -> dict[str, RunView]:
@@ -182,17 +188,19 @@ class IncidentRuns:
         finished = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
         slug = finished[0][0].slug
         self.turn_to(slug)
-        self._slug_read = slug
-        ours = self.view.ours - {str(run_dir) for run_dir in run_dirs}
-        self._update_view(slug, runs={side: run for _, side, run in finished}, chosen={}, by_hand=(), ours=ours)
+        self._loaded_slug = slug
+        session_run_dirs = self.view.ours - {str(run_dir) for run_dir in run_dirs}
+        self._update_view(
+            slug, runs={side: run for _, side, run in finished}, overrides={}, manual_sides=(), ours=session_run_dirs
+        )
 
     async def open(self, run_dir: Path) -> None:
-        """Show a finished run beside its counterpart, if any. Raise `UsageError` if it is not a run directory."""
+        """Show a finished run beside the other run of its pair, if any. Raise `UsageError` for an invalid directory."""
         other = await asyncio.to_thread(find_counterpart, run_dir)
         await self.show(run_dir, *([] if other is None else [other]))
 
-    async def recorded(self, slug: str) -> tuple[Path, Path]:
-        """Return the latest stored pair with the expected verdicts. Raise `UsageError` if there is none."""
+    async def find_recorded_pair(self, slug: str) -> tuple[Path, Path]:
+        """Return the directories of the latest pair with the expected verdicts. Raise `UsageError` if there is none."""
         pair = await asyncio.to_thread(last_good_pair, self._runs_dir, slug)
         if pair is None:
             raise UsageError(f"no recorded runs of {slug}: record them with faultline demo --rehearse")
@@ -200,43 +208,46 @@ class IncidentRuns:
 
     # ---- runs -------------------------------------------------------------------------------------------------------
 
-    def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
+    def override_setting(self, slug: str, side: str, name: str, value: str) -> None:
         """Change a setting for a side's next run. Raise `UsageError` if the setting or combination is invalid."""
         spec = _implemented_spec(slug)
         view = self._view_of(slug)
-        name, wanted = parse_setting(spec, f"{toggle}={value}")
-        chosen = {**view.manual_partial_fix(side, name), **view.chosen.get(side, {}), name: wanted}
-        resolve_settings(spec, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
-        self._update_view(slug, chosen={**view.chosen, side: chosen})
+        name, value = parse_setting(spec, f"{name}={value}")
+        overrides = {**view.manual_partial_fix(side, name), **view.overrides.get(side, {}), name: value}
+        resolve_settings(spec, side, (f"{name}={value}" for name, value in overrides.items()))
+        self._update_view(slug, overrides={**view.overrides, side: overrides})
 
     async def run(
         self,
         slug: str,
         sides: Iterable[str],
         *,
-        by_hand: bool = False,
-        waits: bool = False,
+        manual: bool = False,
+        hold_workload: bool = False,
         without: tuple[str, ...] = (),
     ) -> None:
         """Run the given sides, in parallel if the spec allows it, and return when they have finished.
 
-        `by_hand` prompts at each injection point. `waits` holds each workload until `go` and uses at least the demo's
-        time scale. For `without`, see `RunOptions`.
+        Args:
+            manual: Freeze before each planned fault and ask the user what to inject.
+            hold_workload: Start the processes, but hold each side's workload until `start_workload`. The demo uses
+                this option, so the time scale is at least the one in the spec's [demo] section.
+            without: Omits "faults" or "workload".
         """
-        wanted = [side for side in SIDES if side in sides]
-        if self.view.running is not None and self.view.running.is_shutting_down:
+        requested = [side for side in SIDES if side in sides]
+        if self.view.running_view is not None and self.view.running_view.is_shutting_down:
             await self._idle.wait()  # the previous run has its verdict and is only shutting down
-        if (running := self.view.running) is not None:
+        if (running := self.view.running_view) is not None:
             if running.slug == slug:
                 raise UsageError("a run is in progress: press s to stop it")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
         spec = _implemented_spec(slug)
-        chosen = self._view_of(slug).chosen
-        if by_hand or len(wanted) == len(SIDES):
+        overrides = self._view_of(slug).overrides
+        if manual or len(requested) == len(SIDES):
             self._reset_tried_settings(slug)
-        answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).answers_to_repeat
-        if by_hand and not self._has_faults(slug, wanted[0], spec):
-            self._update_view(slug, chosen=chosen)  # nothing runs, so restore the settings
+        answers = None if manual or len(requested) < len(SIDES) else self._view_of(slug).answers_to_repeat
+        if manual and not self._has_faults(slug, requested[0], spec):
+            self._update_view(slug, overrides=overrides)  # nothing runs, so restore the settings
             raise UsageError("no fault to inject: press t to change a setting, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
@@ -244,61 +255,71 @@ class IncidentRuns:
             (retry_scale(run.opened.scale) for run in before.runs.values() if run.timed_out and run.opened is not None),
             default=0.0,
         )
-        kept_runs = {side: run for side, run in before.runs.items() if side not in wanted}
-        self._update_view(slug, runs=kept_runs, waiting=tuple(wanted), by_hand=tuple(wanted) if by_hand else ())
-        seed = (
-            self._settings.seed
-            if self._settings.seed is not None
-            else before.seed_to_keep(wanted) or 1 + secrets.randbits(SEED_BITS)
+        kept_runs = {side: run for side, run in before.runs.items() if side not in requested}
+        self._update_view(
+            slug, runs=kept_runs, queued_sides=tuple(requested), manual_sides=tuple(requested) if manual else ()
         )
-        groups = [[side] for side in wanted] if spec.scenario.alone else [wanted]
+        seed = (
+            self._defaults.seed
+            if self._defaults.seed is not None
+            else before.seed_to_keep(requested) or 1 + secrets.randbits(SEED_BITS)
+        )
+        groups = [[side] for side in requested] if spec.scenario.alone else [requested]
         self._idle.clear()
         try:
             scale = max(
-                await self._choose_scale(spec, min_scale), spec.demo.scale if waits and spec.demo is not None else 0.0
+                await self._choose_scale(spec, min_scale),
+                spec.demo.scale if hold_workload and spec.demo is not None else 0.0,
             )
-            measured = {side: await asyncio.to_thread(expected_s, self._runs_dir, slug, side, scale) for side in wanted}
+            measured = {
+                side: await asyncio.to_thread(expected_s, self._runs_dir, slug, side, scale) for side in requested
+            }
             self._update_view(
                 slug,
                 expected_s=typical_durations_s(spec, scale)
-                | {side: about_s for side, about_s in measured.items() if about_s},
+                | {side: duration_s for side, duration_s in measured.items() if duration_s},
             )
             options = RunOptions(
                 seed=seed,
                 scale=scale,
-                backends=self._settings.backends,
+                backends=self._defaults.backends,
                 without=without,
-                waits=waits,
-                by_hand=by_hand or answers is not None,
+                waits=hold_workload,
+                by_hand=manual or answers is not None,
                 answers=answers,
             )
             for group in groups:
                 async with asyncio.TaskGroup() as tasks:
                     for side in group:
                         settings = tuple(
-                            f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items()
+                            f"{name}={value}" for name, value in self._view_of(slug).overrides.get(side, {}).items()
                         )
                         side_options = replace(options, variant=side, settings=settings)
                         tasks.create_task(self._run_side(side, RunRequest(slug, side_options, str(self._runs_dir))))
             await self._warn_if_overloaded(slug, spec, scale)
         finally:
-            self._update_view(slug, going=(), waiting=())
+            self._update_view(slug, going=(), queued_sides=())
             self._idle.set()
 
     def _reset_tried_settings(self, slug: str) -> None:
         """Reset changed settings that have already been run, so that the next run reproduces the incident."""
         view = self._view_of(slug)
-        self._update_view(slug, chosen={side: chosen for side, chosen in view.chosen.items() if not view.tried(side)})
+        self._update_view(
+            slug,
+            overrides={
+                side: overrides for side, overrides in view.overrides.items() if not view.overrides_were_run(side)
+            },
+        )
 
     def _has_faults(self, slug: str, side: str, spec: IncidentSpec) -> bool:
         """Return whether a side's next run would inject any of the spec's faults."""
-        settings = (f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items())
+        settings = (f"{name}={value}" for name, value in self._view_of(slug).overrides.get(side, {}).items())
         return any(condition_holds(fault.when, resolve_settings(spec, side, settings)) for fault in spec.fault)
 
     async def _choose_scale(self, spec: IncidentSpec, min_scale: float) -> float:
         """Return the time scale for both sides. A measured scale is at least `min_scale`, which earlier runs needed."""
-        if self._settings.scale is not None:
-            return self._settings.scale
+        if self._defaults.scale is not None:
+            return self._defaults.scale
         scale = max(min_scale, float(await asyncio.to_thread(measure_scale, spec.scenario.core_share)))
         if scale > 1:
             self._notify(scale_notice(scale), False)
@@ -309,19 +330,21 @@ class IncidentRuns:
         pair = self._view_of(slug).pair
         if pair is None or [outcome.verdict for outcome in pair] == ["FAIL", "PASS"]:
             return
-        if why := await asyncio.to_thread(overload_warning, scale, spec.scenario.core_share):
-            self._notify(why, True)
+        if message := await asyncio.to_thread(overload_warning, scale, spec.scenario.core_share):
+            self._notify(message, True)
 
     async def _run_side(self, side: str, request: RunRequest) -> None:
         """Start one side's runner and publish its updates until the run ends."""
         view = self._view_of(request.slug)
-        if self._closing or side not in view.waiting:  # cancelled while queued
+        if self._is_closing or side not in view.queued_sides:  # cancelled while queued
             return
         self._update_view(
-            request.slug, waiting=tuple(other for other in view.waiting if other != side), going=(*view.going, side)
+            request.slug,
+            queued_sides=tuple(other for other in view.queued_sides if other != side),
+            going=(*view.going, side),
         )
         run = RunView()
-        self.newest[request.slug, side] = run
+        self.latest_runs[request.slug, side] = run
         try:
             session = self._sessions[side] = await RunSession.open(request)
             if self._is_cancelled:
@@ -333,7 +356,7 @@ class IncidentRuns:
                 self._handle_events(side, batch)
                 self._store_run(request.slug, side, run)
             if run.outcome is None:
-                self._store_run(request.slug, side, replace(run, lost=ENDED, asks=()))
+                self._store_run(request.slug, side, replace(run, lost=STOPPED_EARLY, asks=()))
         except FaultlineError as error:
             self._store_run(request.slug, side, replace(run, lost=str(error), asks=()))
             self._notify(f"{variant_name(side)}: {error}", True)
@@ -344,10 +367,10 @@ class IncidentRuns:
             )
 
     def _store_run(self, slug: str, side: str, run: RunView) -> None:
-        self.newest[slug, side] = run
+        self.latest_runs[slug, side] = run
         view = self._view_of(slug)
-        ours = view.ours if run.opened is None else view.ours | {run.opened.run_dir}
-        self._update_view(slug, runs={**view.runs, side: run}, ours=ours)
+        session_run_dirs = view.ours if run.opened is None else view.ours | {run.opened.run_dir}
+        self._update_view(slug, runs={**view.runs, side: run}, ours=session_run_dirs)
 
     async def _close_session(self, side: str) -> None:
         session = self._sessions.get(side)
@@ -367,56 +390,59 @@ class IncidentRuns:
                     self.know(
                         replace(
                             self.view,
-                            listed=tuple(updated if line.slug == updated.slug else line for line in self.view.listed),
+                            listed=tuple(updated if old.slug == updated.slug else old for old in self.view.listed),
                         )
                     )
 
-    def ask(self, slug: str, side: str, text: str) -> None:
+    def send_command(self, slug: str, side: str, text: str) -> None:
         """Send a command to a run. Raise `UsageError` unless the run is in progress."""
         view = self._view_of(slug)
-        if side not in self._sessions and side in (*view.going, *view.waiting):
+        if side not in self._sessions and side in (*view.going, *view.queued_sides):
             raise UsageError(f"the {variant_name(side)} run is still starting")
         if side not in view.going:
             raise UsageError(f"no {variant_name(side)} run is in progress: press b, c or v to start one")
         self._unanswered_commands[side, self._sessions[side].submit(text)] = text
 
-    def go(self, side: str) -> None:
-        """Start the workload of a waiting run, now or as soon as its processes are ready."""
+    def start_workload(self, side: str) -> None:
+        """Start a held workload, now or as soon as the run's processes are ready."""
         self._released_sides.add(side)
         if side in self._sessions:
             self._sessions[side].submit(GO)
 
-    def stand(self, *, still: bool) -> None:
+    def set_frozen(self, *, frozen: bool) -> None:
         """Freeze or resume all runs whose workload is in progress."""
         for side, run in self.view.runs.items():
             if side in self._sessions and run.phase == "running":
-                self._sessions[side].submit(FREEZE if still else RESUME)
+                self._sessions[side].submit(FREEZE if frozen else RESUME)
 
-    def raw(self, side: str, finding: int) -> list[tuple[str, str]]:
+    def violation_records(self, side: str, index: int) -> list[tuple[str, str]]:
         """Return the location and raw text of each record behind a violation."""
         outcome = self.view.runs[side].outcome if side in self.view.runs else None
         if outcome is None or not outcome.violations.evidence:
             return []
-        evidence = outcome.violations.evidence[min(finding, len(outcome.violations.evidence) - 1)]
+        evidence = outcome.violations.evidence[min(index, len(outcome.violations.evidence) - 1)]
         return [(where, raw_line(Path(outcome.run_dir), where)) for where in evidence.records]
 
-    async def end(self) -> None:
+    async def stop(self) -> None:
         """Stop active and starting runs, and cancel queued ones."""
         self._is_cancelled = True
         self._released_sides = set()
-        if (running := self.view.running) is not None:
-            self._update_view(running.slug, waiting=())
+        if (running := self.view.running_view) is not None:
+            self._update_view(running.slug, queued_sides=())
         for side in [*self._sessions]:
             await self._close_session(side)
 
     async def close(self) -> None:
-        self._closing = True
-        await self.end()
+        """Stop all runs and start no new ones."""
+        self._is_closing = True
+        await self.stop()
 
 
 def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:
     """Return each side's typical workload duration at `scale`, where the spec records one."""
-    return {side: about_s * scale for side, about_s in zip(SIDES, spec.scenario.usual_s, strict=True) if about_s}
+    return {
+        side: duration_s * scale for side, duration_s in zip(SIDES, spec.scenario.usual_s, strict=True) if duration_s
+    }
 
 
 def _implemented_spec(slug: str) -> IncidentSpec:
@@ -426,7 +452,7 @@ def _implemented_spec(slug: str) -> IncidentSpec:
     return incident.card
 
 
-def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
+def _finished_run(run_dir: Path) -> tuple[IncidentDetails, str, RunView]:
     """Load a run directory and return its incident, side and run. Raise `UsageError` if it is invalid."""
     try:
         params = Records(run_dir).params()
@@ -438,60 +464,62 @@ def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
 
 
-def build_catalog_entry(incident: Entry, runs: Path, *, read: bool = True) -> CatalogEntry:
-    """Build a catalog entry. `read` is false if the spec and the stored runs have not been read yet."""
+def build_catalog_entry(incident: Entry, runs_dir: Path, *, spec_loaded: bool = True) -> CatalogEntry:
+    """Build a catalog entry. Until its spec is loaded, an incident is assumed to be implemented."""
     row = incident.row
-    last = last_runs(runs, incident.row.slug) if incident.card is not None else {}
+    last = last_runs(runs_dir, incident.row.slug) if incident.card is not None else {}
     return CatalogEntry(
         row.n,
         row.slug,
         row.family,
         row.mechanism,
         incident.title,
-        incident.card is not None or not read,
+        incident.card is not None or not spec_loaded,
         last={side: last_run.verdict for side, last_run in last.items()},
         errors={side: last_run.error for side, last_run in last.items() if last_run.error},
-        wrong=incident.wrong,
+        spec_error=incident.wrong,
     )
 
 
-def build_incident_card(incident: Entry) -> IncidentCard:
+def build_incident_card(incident: Entry) -> IncidentDetails:
     """Extract what the screens need from an incident, which may have only a report and no spec."""
     row = incident.row
     spec = incident.card
     if spec is None:
-        return IncidentCard(row.slug, row.n, incident.title, False, report_row_sections(row), wrong=incident.wrong)
-    toggles = tuple(
-        Toggle(
-            toggle_spec.name,
-            toggle_spec.values,
-            toggle_spec.broken,
-            toggle_spec.canonical,
-            toggle_spec.hot,
-            toggle_spec.help,
-            toggle_spec.formerly,
-            toggle_spec.late,
+        return IncidentDetails(
+            row.slug, row.n, incident.title, False, report_row_sections(row), spec_error=incident.wrong
         )
-        for toggle_spec in spec.toggle
+    settings = tuple(
+        SettingInfo(
+            setting.name,
+            setting.values,
+            setting.broken,
+            setting.canonical,
+            setting.hot,
+            setting.help,
+            setting.formerly,
+            setting.late,
+        )
+        for setting in spec.toggle
     )
-    return IncidentCard(
+    return IncidentDetails(
         row.slug,
         row.n,
         incident.title,
         True,
         spec_sections(spec),
-        toggles,
+        settings,
         lesson=" ".join(spec.drill.lesson.split()),
-        mistake=spec.drill.right,
+        root_cause=spec.drill.right,
         window=spec.window.what if spec.window is not None else "",
-        alone=spec.scenario.alone,
-        watch=tuple(seen.what for seen in spec.observable),
-        deeds=tuple(
+        runs_sequentially=spec.scenario.alone,
+        symptoms=tuple(observable.what for observable in spec.observable),
+        fault_kinds=tuple(
             dict.fromkeys(step.do for step in spec.fault if condition_holds(step.when, spec.variant_settings("broken")))
         ),
         questions=build_questions(spec),
-        happened=spec.seed.real_world,
+        references=spec.seed.real_world,
         demo=spec.demo,
-        rule=spec.verdict.bad,
-        cure=load_minimal_fix(row.slug),
+        violation_rule=spec.verdict.bad,
+        minimal_fix=load_minimal_fix(row.slug),
     )

@@ -36,23 +36,23 @@ class IncidentSearch:
         typed = self._store.ui.prompt
         if typed is None or typed.value == prompt.value:
             return
-        found = [
-            line.slug for line in self._store.get(IncidentView).listed if _matches(line, typed.value.lower().split())
+        matches = [
+            entry.slug for entry in self._store.get(IncidentView).listed if _matches(entry, typed.value.lower().split())
         ]
-        if typed.value.strip() and found and self._store.ui.of(IncidentState).slug != found[0]:
-            self._go_to(found[0])
-        self._store.act(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, found)))))
+        if typed.value.strip() and matches and self._store.ui.of(IncidentState).slug != matches[0]:
+            self._go_to(matches[0])
+        self._store.act(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, matches)))))
 
 
-def _matches(line: CatalogEntry, words: list[str]) -> bool:
-    text = f"{line.n:02} {line.slug} {line.family} {line.title} {line.mechanism}".lower()
+def _matches(entry: CatalogEntry, words: list[str]) -> bool:
+    text = f"{entry.number:02} {entry.slug} {entry.family} {entry.title} {entry.mechanism}".lower()
     return all(word in text for word in words)
 
 
-def _preview_text(text: str, found: list[str]) -> str:
+def _preview_text(text: str, matches: list[str]) -> str:
     if not text.strip():
         return SEARCH_HINT
-    if not found:
+    if not matches:
         return f"No incident matches “{text.strip()}”."
-    more = f" and {len(found) - _MATCHES_SHOWN} more" if len(found) > _MATCHES_SHOWN else ""
-    return f"{', '.join(found[:_MATCHES_SHOWN])}{more}"
+    more = f" and {len(matches) - _MATCHES_SHOWN} more" if len(matches) > _MATCHES_SHOWN else ""
+    return f"{', '.join(matches[:_MATCHES_SHOWN])}{more}"

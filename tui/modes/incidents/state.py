@@ -6,32 +6,33 @@ from tui.state import ModeState
 
 
 class IncidentState(ModeState, frozen=True):
-    """The selection on the incident screens, and the facts about the selected run that keys and footer depend on.
+    """The selection on the incident screens, and the facts about the selected run that keys and the footer depend on.
 
     Attributes:
-        slug: The selected incident.
-        side: The selected run: "broken" or "canonical".
-        process: The selected process of that run.
-        toggle: The selected setting.
-        finding: The index of the selected violation.
-        turn: Labels for the key that changes the setting, longest first: "fencing → on", "→ on", "fencing".
-        editor: The editor process that `w` types into, or "" if none is running.
-        cold: Whether no setting can be changed now.
-        asks: The target of the fault that the selected manual run waits at, or "".
-        going: Whether a run is in progress or queued.
-        untried: Whether neither variant of the incident has been run yet.
-        calm: Whether the incident has no faults, so that its settings alone cause it.
+        slug: The name of the selected incident.
+        side: The selected variant: "broken", or "canonical" for the fixed one.
+        process: The selected process of that variant's run.
+        setting: The name of the selected setting.
+        violation_index: The index of the selected violation.
+        setting_key_labels: Footer labels for the key that changes the setting, longest first: "fencing → on", "→ on",
+            "fencing".
+        editor: The collaborative editor process that the `w` key types into, or "" if none is running.
+        settings_locked: Whether no setting can be changed now.
+        prompt_target: The target of the fault that a frozen manual run is asking about, or "".
+        busy: Whether a run is in progress or queued.
+        has_no_runs: Whether neither variant of the incident has been run yet.
+        has_no_faults: Whether the incident injects no faults, because its settings alone cause the failure.
     """
 
     slug: str = ""
     side: str = "broken"
     process: str = ""
     toggle: str = ""
-    finding: int = 0
+    violation_index: int = 0
     turn: tuple[str, ...] = ()
     editor: str = ""
     cold: bool = False
-    asks: str = ""
+    prompt_target: str = ""
     going: bool = False
-    untried: bool = False
-    calm: bool = False
+    has_no_runs: bool = False
+    has_no_faults: bool = False

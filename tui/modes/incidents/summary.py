@@ -7,21 +7,23 @@ from tui.modes.incidents.panes.run_status import short_run_state
 from tui.modes.incidents.view import SIDES, IncidentView
 
 
-def quit_sentence(view: IncidentView) -> str:
+def describe_interrupted_runs(view: IncidentView) -> str:
     """Describe the runs that quitting would stop, or return "" if there are none."""
-    running = view.running
+    running = view.running_view
     if running is None or running.is_shutting_down:
         return ""
-    sides = (*running.going, *running.waiting)
-    which = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"
-    left_s = sum(map(running.left_s, running.waiting)) + max(map(running.left_s, running.going), default=0)
-    early = f" ({left_s:.0f} s remaining)" if left_s >= 1 else ""
-    return f"{which} of {running.slug} will stop without a verdict{early}."
+    sides = (*running.going, *running.queued_sides)
+    subject = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"
+    remaining_s = sum(map(running.remaining_s, running.queued_sides)) + max(
+        map(running.remaining_s, running.going), default=0
+    )
+    remaining = f" ({remaining_s:.0f} s remaining)" if remaining_s >= 1 else ""
+    return f"{subject} of {running.slug} will stop without a verdict{remaining}."
 
 
-def verdicts(view: IncidentView) -> str:
+def summarize_verdicts(view: IncidentView) -> str:
     """Return the incident's number and verdicts, such as "03 FAIL 10, PASS", or "" if there are none."""
     results = [
         short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
     ]
-    return f"{view.card.n:02} {', '.join(results)}" if view.card is not None and results else ""
+    return f"{view.card.number:02} {', '.join(results)}" if view.card is not None and results else ""

@@ -1,7 +1,9 @@
 """Measures the machine's scheduling latency and picks the time scale that an incident needs.
 
-An incident's timers, waits and limits all scale together, but scheduling latency does not. On a busy machine it
-approaches the shortest timer, so the scale must increase.
+The time scale (`--scale`) multiplies all of an incident's timers, waits and limits. On a busy machine the scheduling
+latency approaches the shortest timer and would change the verdict, so the scale must increase.
+
+A core share is the fraction of one CPU core that a process gets.
 """
 
 from __future__ import annotations
@@ -9,47 +11,47 @@ from __future__ import annotations
 import time
 
 SLEEP_SAMPLES = 50
-_WORK_S = 0.03
-# With less than this share of a core, a process is delayed more than a few sleep samples reveal.
+_CPU_PROBE_S = 0.03  # CPU time that is spent on measuring the core share
+# Below this core share, a process is delayed more than a few sleep samples reveal, so a minimum scale applies.
 _SHARE_MIN = 1 / 6
-_SCALE_WITHOUT_SHARE = 4
+_SCALE_FOR_LOW_SHARE = 4
 # Larger scales make runs too long to wait for.
 _SCALE_MAX = 8
 
 
 def measure_wakeup_latency_ms() -> float:
     """Measure the worst wake-up latency of `SLEEP_SAMPLES` short sleeps."""
-    return 1_000 * max(_slept_s() - 0.001 for _ in range(SLEEP_SAMPLES))
+    return 1_000 * max(_time_short_sleep_s() - 0.001 for _ in range(SLEEP_SAMPLES))
 
 
-def _slept_s() -> float:
-    began = time.perf_counter()
+def _time_short_sleep_s() -> float:
+    started_s = time.perf_counter()
     time.sleep(0.001)
-    return time.perf_counter() - began
+    return time.perf_counter() - started_s
 
 
-def core_share() -> float:
+def measure_core_share() -> float:
     """Measure the fraction of a core that a CPU-bound process gets."""
-    began = time.perf_counter()
-    worked = time.thread_time()
-    while time.thread_time() - worked < _WORK_S:
+    started_s = time.perf_counter()
+    started_cpu_s = time.thread_time()
+    while time.thread_time() - started_cpu_s < _CPU_PROBE_S:
         pass
-    return _WORK_S / max(_WORK_S, time.perf_counter() - began)
+    return _CPU_PROBE_S / max(_CPU_PROBE_S, time.perf_counter() - started_s)
 
 
-def incident_scale(late_ms: float) -> int:
+def incident_scale(latency_ms: float) -> int:
     """Return the scale at which the shortest incident window (100 ms) is five times the wake-up latency."""
-    return next((scale for scale in (1, 2, 4, 8) if late_ms <= 20.0 * scale), 16)
+    return next((scale for scale in (1, 2, 4, 8) if latency_ms <= 20.0 * scale), 16)
 
 
 def measure_scale(share_needed: float = 0.0) -> int:
     """Measure the load and return the scale to use. `share_needed` is each process's core share at scale 1."""
-    return scale_for(measure_wakeup_latency_ms(), core_share(), share_needed)
+    return scale_for(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 
 def measure_uncapped_scale(share_needed: float = 0.0) -> int:
     """Like `measure_scale`, but not capped at 8, for checking whether an already large scale is enough."""
-    return scale_needed(measure_wakeup_latency_ms(), core_share(), share_needed)
+    return scale_needed(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 
 def retry_scale(scale: float) -> float:
@@ -64,17 +66,17 @@ def scale_notice(scale: float) -> str:
 
 def overload_warning(scale: float, share_needed: float = 0.0) -> str:
     """Return a warning if the current load needs more than `scale`, else ""."""
-    wanted = measure_scale(share_needed)
-    return f"high CPU load may have affected this run: retry, or use --scale {wanted}" if wanted > scale else ""
+    needed = measure_scale(share_needed)
+    return f"high CPU load may have affected this run: retry, or use --scale {needed}" if needed > scale else ""
 
 
-def scale_for(late_ms: float, share: float, share_needed: float = 0.0) -> int:
+def scale_for(latency_ms: float, share: float, share_needed: float = 0.0) -> int:
     """Return the needed scale, capped at 8. It is 1 on a machine with an idle core."""
-    return min(_SCALE_MAX, scale_needed(late_ms, share, share_needed))
+    return min(_SCALE_MAX, scale_needed(latency_ms, share, share_needed))
 
 
-def scale_needed(late_ms: float, share: float, share_needed: float = 0.0) -> int:
+def scale_needed(latency_ms: float, share: float, share_needed: float = 0.0) -> int:
     """Return the scale, up to 16, that this wake-up latency and core share require."""
-    least = 1 if share >= _SHARE_MIN else _SCALE_WITHOUT_SHARE
-    to_work = next((scale for scale in (1, 2, 4, 8) if share * scale >= share_needed), 16)
-    return max(least, to_work, incident_scale(late_ms))
+    minimum = 1 if share >= _SHARE_MIN else _SCALE_FOR_LOW_SHARE
+    scale_for_share = next((scale for scale in (1, 2, 4, 8) if share * scale >= share_needed), 16)
+    return max(minimum, scale_for_share, incident_scale(latency_ms))

@@ -1,8 +1,12 @@
-"""The immutable view model of the incident screens: the catalog, the selected incident and its two runs.
+"""The immutable data that the incident screens display: the catalog, the selected incident and its two runs.
 
-A side is one of the two variants that are shown side by side: "broken" or "canonical" (the fixed variant).
-`tui.modes.incidents.runs` builds each new view from stored records and run events. It never assumes that a command
-succeeded.
+`tui.modes.incidents.runs` builds a new `IncidentView` whenever a stored run is loaded or a live run sends an event.
+
+Terms:
+- A slug is an incident's name, such as "stale-lock-holder".
+- A side is a variant of the incident, shown beside the other one: "broken", or "canonical" for the fixed variant.
+- In a manual run, the run freezes before each planned fault and the user decides what to inject.
+- A session is one start of the dashboard. Runs from earlier sessions are loaded from disk.
 """
 
 from __future__ import annotations
@@ -30,97 +34,100 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     """An entry in the incident catalog.
 
     Attributes:
-        built: Whether the incident is implemented.
-        n: The incident's number in the catalog.
-        last: The latest verdict of each variant.
-        errors: For each variant, why a later run ended without a verdict.
-        wrong: The spec's validation error, if any.
+        number: The incident's number in the catalog.
+        mechanism: The technique that the incident is about, such as fencing tokens.
+        implemented: False if the incident has only its original report, or its spec is invalid.
+        last_verdicts: The latest verdict of each variant.
+        errors: For each variant whose latest run ended without a verdict, the reason.
+        spec_error: The spec's validation error, or "".
     """
 
-    n: int
+    number: int
     slug: str
     family: str
     mechanism: str
     title: str
-    built: bool
+    implemented: bool
     last: dict[str, str] = {}
     errors: dict[str, str] = {}
-    wrong: str = ""
+    spec_error: str = ""
 
 
-class Toggle(msgspec.Struct, frozen=True):
+class SettingInfo(msgspec.Struct, frozen=True):
     """A setting from the incident spec.
 
     Attributes:
-        hot: Whether it can change during a run.
-        formerly: Maps old value names, as found in stored runs, to current ones.
-        late: What the fixed value cannot repair when it is set mid-run.
+        broken: The value in the broken variant.
+        fixed: The value in the fixed variant.
+        live: Whether the setting can change during a run.
+        former_values: Maps old value names, as found in stored runs, to current ones.
+        late_limitation: What the fixed value cannot repair if it is set in the middle of a run.
     """
 
     name: str
     values: tuple[str, ...]
     broken: str
-    canonical: str  # the value in the fixed variant
-    hot: bool
+    fixed: str
+    live: bool
     help: str
-    formerly: dict[str, str] = {}
-    late: str = ""
+    former_values: dict[str, str] = {}
+    late_limitation: str = ""
 
-    def following(self, now: str, tried: str = "") -> tuple[str, ...]:
-        """Return all values in cycle order after `now`. The fixed value follows `tried`, or else the broken value."""
-        first = (tried,) if tried in self.values and tried != self.canonical else (self.broken,)
-        values = tuple(dict.fromkeys((*first, self.canonical, *self.values)))
-        place = values.index(now) + 1 if now in values else 0
-        return (*values[place:], *values[:place])
+    def default(self, side: str) -> str:
+        """Return the value that the spec gives this setting on a side."""
+        return self.broken if side == "broken" else self.fixed
+
+    def values_after(self, current: str, tried: str = "") -> tuple[str, ...]:
+        """Return all values in the order in which `t` cycles through them, starting after `current`.
+
+        In the cycle, the fixed value follows `tried` (the value of the previous run), or else the broken value.
+        """
+        first = (tried,) if tried in self.values and tried != self.fixed else (self.broken,)
+        values = tuple(dict.fromkeys((*first, self.fixed, *self.values)))
+        start = values.index(current) + 1 if current in values else 0
+        return (*values[start:], *values[:start])
 
 
-class IncidentCard(msgspec.Struct, frozen=True):
+class IncidentDetails(msgspec.Struct, frozen=True):
     """The parts of an incident spec that the screens use."""
 
     slug: str
-    n: int
+    number: int
     title: str
-    built: bool
-    parts: tuple[tuple[str, str, tuple[str, ...]], ...]  # key, heading, paragraphs
-    toggles: tuple[Toggle, ...] = ()
+    implemented: bool
+    sections: tuple[tuple[str, str, tuple[str, ...]], ...]  # the description, as (key, heading, paragraphs)
+    settings: tuple[SettingInfo, ...] = ()
     lesson: str = ""
-    mistake: str = ""  # the root cause
-    window: str = ""  # description of the vulnerable window
-    alone: bool = False  # too timing-sensitive to run both variants in parallel
-    wrong: str = ""  # the spec's validation error
-    watch: tuple[str, ...] = ()  # symptoms of the broken run
-    deeds: tuple[str, ...] = ()  # the distinct fault kinds of the broken run
-    questions: Questions = Questions()
-    happened: tuple[str, ...] = ()  # real-world occurrences
-    demo: Demo | None = None  # presentation settings
-    rule: str = ""  # the violation rule that defines the incident
-    cure: tuple[str, ...] = ()  # the measured minimal fix, as NAME=VALUE
+    root_cause: str = ""
+    window: str = ""  # describes the vulnerable window, the interval in which a fault triggers the bug
+    runs_sequentially: bool = False  # too timing-sensitive to run both variants in parallel
+    spec_error: str = ""  # the spec's validation error
+    symptoms: tuple[str, ...] = ()  # what to watch for in the broken run
+    fault_kinds: tuple[str, ...] = ()  # the distinct kinds of fault in the broken run
+    questions: Questions = Questions()  # the demo's multiple-choice questions
+    references: tuple[str, ...] = ()  # articles and real-world occurrences
+    demo: Demo | None = None  # the spec's [demo] section
+    violation_rule: str = ""  # the oracle's rule that the broken run is expected to violate
+    minimal_fix: tuple[str, ...] = ()  # as NAME=VALUE
 
-    @property
-    def solution(self) -> tuple[str, ...]:
-        """The fixed values of the settings that differ between the variants, as NAME=VALUE."""
-        return tuple(
-            f"{toggle.name}={toggle.canonical}" for toggle in self.toggles if toggle.broken != toggle.canonical
-        )
+    def missing_fix(self, outcome: Outcome) -> list[str]:
+        """Return the settings of the minimal fix that a run lacked, as NAME=VALUE."""
+        actual = {f"{name}={value}" for name, value in outcome.toggles.items()}
+        return [assignment for assignment in self.minimal_fix if assignment not in actual]
 
-    def missing_fix(self, shown: Outcome) -> list[str]:
-        """Return the settings of the minimal fix that a run lacked."""
-        actual = {f"{name}={value}" for name, value in shown.toggles.items()}
-        return [setting for setting in self.cure if setting not in actual]
-
-    def why_not_comparable(self, broken: Outcome, canonical: Outcome) -> str:
+    def why_not_comparable(self, broken: Outcome, fixed: Outcome) -> str:
         """Return what, apart from the variant, could explain different verdicts, or "" if the runs are comparable."""
-        if broken.seed != canonical.seed:
-            return f"different seeds ({broken.seed} and {canonical.seed})"
-        if broken.scale != canonical.scale:
-            return f"different time scales (×{broken.scale:g} and ×{canonical.scale:g})"
-        if broken.by_hand != canonical.by_hand:
+        if broken.seed != fixed.seed:
+            return f"different seeds ({broken.seed} and {fixed.seed})"
+        if broken.scale != fixed.scale:
+            return f"different time scales (×{broken.scale:g} and ×{fixed.scale:g})"
+        if broken.by_hand != fixed.by_hand:
             return f"the {'broken' if broken.by_hand else 'fixed'} run was modified manually"
-        for side, outcome in zip(SIDES, (broken, canonical), strict=True):
-            for toggle in self.toggles:
-                actual = outcome.toggles.get(toggle.name, "")
-                if toggle.formerly.get(actual, actual) != getattr(toggle, side):
-                    return f"the {variant_name(side)} run had {toggle.name}={actual}"
+        for side, outcome in zip(SIDES, (broken, fixed), strict=True):
+            for setting in self.settings:
+                actual = outcome.toggles.get(setting.name, "")
+                if setting.former_values.get(actual, actual) != setting.default(side):
+                    return f"the {variant_name(side)} run had {setting.name}={actual}"
         return ""
 
 
@@ -128,34 +135,34 @@ class IncidentView(ModeView, frozen=True):
     """The catalog and the state of one incident.
 
     Attributes:
-        listed: The catalog.
-        card: The selected incident.
+        catalog: All incidents.
+        incident: The selected incident.
         runs: The latest run of each side.
-        going: The sides that are running.
-        waiting: The sides that are queued.
-        chosen: For each side, the settings changed for its next run.
-        by_hand: The sides whose faults the user injects.
-        ours: The directories of runs started in this session.
-        differences: The comparison of `pair`.
-        elsewhere: Another incident that is running while this one is selected.
-        expected_s: Each side's expected workload duration, from its last run here or else from the spec.
-        read: Whether stored runs have been read.
-        as_card: The violation count of the latest broken run with default settings.
+        running_sides: The sides that are running.
+        queued_sides: The sides that have been requested but have not started yet.
+        overrides: For each side, the settings that the user changed for its next run.
+        manual_sides: The sides that were started as manual runs.
+        session_run_dirs: The directories of the runs that were started in this session.
+        differences: The comparison of the two runs, or None unless they form a `pair`.
+        background_view: The view of another incident that is running while this one is selected.
+        expected_s: Each side's expected workload duration, from its last run on this machine or else from the spec.
+        stored_runs_loaded: Whether the incident's earlier runs have been read from disk.
+        baseline_violations: The violation count of the latest broken run with default settings.
     """
 
     listed: tuple[CatalogEntry, ...] = ()
-    card: IncidentCard | None = None
+    card: IncidentDetails | None = None
     runs: dict[str, RunView] = {}
     going: tuple[str, ...] = ()
-    waiting: tuple[str, ...] = ()
-    chosen: dict[str, dict[str, str]] = {}
-    by_hand: tuple[str, ...] = ()
+    queued_sides: tuple[str, ...] = ()
+    overrides: dict[str, dict[str, str]] = {}
+    manual_sides: tuple[str, ...] = ()
     ours: frozenset[str] = frozenset()
     differences: Differences | None = None
-    elsewhere: IncidentView | None = None
+    background_view: IncidentView | None = None
     expected_s: dict[str, float] = {}
-    read: bool = False
-    as_card: int = 0
+    stored_runs_loaded: bool = False
+    baseline_violations: int = 0
 
     @property
     def slug(self) -> str:
@@ -164,7 +171,7 @@ class IncidentView(ModeView, frozen=True):
     @property
     def busy(self) -> bool:
         """Whether a run of this incident is in progress or queued."""
-        return bool(self.going or self.waiting)
+        return bool(self.going or self.queued_sides)
 
     def accepts_commands(self, side: str) -> bool:
         """Return whether a side's run accepts commands. It stops accepting them when its workload ends."""
@@ -176,29 +183,35 @@ class IncidentView(ModeView, frozen=True):
         """Whether all active runs have finished and are only shutting down."""
         return (
             bool(self.going)
-            and not self.waiting
+            and not self.queued_sides
             and all(side in self.runs and self.runs[side].over for side in self.going)
         )
 
     @property
-    def asks(self) -> bool:
+    def awaits_input(self) -> bool:
         """Whether a manual run is frozen and waiting for input."""
         return any(self.runs[side].asks for side in self.going if side in self.runs)
 
     @property
-    def untried(self) -> bool:
+    def has_no_runs(self) -> bool:
         """Whether the incident has no stored, active or queued run."""
-        return self.read and self.card is not None and self.card.built and not (self.runs or self.busy)
+        return (
+            self.stored_runs_loaded and self.card is not None and self.card.implemented and not (self.runs or self.busy)
+        )
 
     @property
     def expected_both_s(self) -> float:
         """The expected time to run both sides to their verdicts, or 0 if unknown."""
-        each = [self.expected_s.get(side, 0.0) for side in SIDES]
-        if self.card is None or not all(each):
+        durations_s = [self.expected_s.get(side, 0.0) for side in SIDES]
+        if self.card is None or not all(durations_s):
             return 0.0
-        return sum(each) + len(each) * RUN_OVERHEAD_S if self.card.alone else max(each) + RUN_OVERHEAD_S
+        return (
+            sum(durations_s) + len(durations_s) * RUN_OVERHEAD_S
+            if self.card.runs_sequentially
+            else max(durations_s) + RUN_OVERHEAD_S
+        )
 
-    def left_s(self, side: str) -> float:
+    def remaining_s(self, side: str) -> float:
         """Return a side's expected remaining time, or 0 if unknown."""
         run = self.runs.get(side)
         return max(
@@ -209,7 +222,7 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def answers_to_repeat(self) -> tuple[str, ...] | None:
-        """The manual broken run's answers to repeat on both sides, or None to use the spec's faults.
+        """The user's choices in the manual broken run, to repeat on both sides. None means the spec's faults.
 
         Skipping every fault is not repeated, because comparing two healthy runs shows nothing.
         """
@@ -218,9 +231,9 @@ class IncidentView(ModeView, frozen=True):
         return None if {*answers} in (set(), {AS_PLANNED}, {NO_FAULT}) else answers
 
     @property
-    def running(self) -> IncidentView | None:
-        """The view of the running incident, selected or not."""
-        return self if self.busy else self.elsewhere
+    def running_view(self) -> IncidentView | None:
+        """The view of the incident that is running or queued, whether or not it is selected. None if there is none."""
+        return self if self.busy else self.background_view
 
     def is_from_earlier_session(self, side: str) -> bool:
         """Return whether a side's displayed run is from an earlier session."""
@@ -243,44 +256,51 @@ class IncidentView(ModeView, frozen=True):
         return None if self.card.why_not_comparable(broken, fixed) else (broken, fixed)
 
     @property
-    def mixed(self) -> bool:
+    def has_mismatched_runs(self) -> bool:
         """Whether the displayed runs differ in seed or time scale, or only one is from this session."""
-        shown = {side: run.opened for side, run in self.runs.items() if run.opened is not None}
+        descriptions = {side: run.opened for side, run in self.runs.items() if run.opened is not None}
         return (
-            len({(opened.seed, opened.scale, self.is_from_earlier_session(side)) for side, opened in shown.items()}) > 1
+            len(
+                {
+                    (description.seed, description.scale, self.is_from_earlier_session(side))
+                    for side, description in descriptions.items()
+                }
+            )
+            > 1
         )
 
-    def settings(self, side: str) -> dict[str, str]:
-        """Return the settings of a side's active run, or else of its next run."""
+    def current_values(self, side: str) -> dict[str, str]:
+        """Return the setting values of a side's run in progress, or else of its next run."""
         if self.accepts_commands(side) and side in self.runs and self.runs[side].toggles:
             return self.runs[side].toggles
         return {
-            toggle.name: self.chosen.get(side, {}).get(toggle.name, getattr(toggle, side)) for toggle in self.toggles
+            setting.name: self.overrides.get(side, {}).get(setting.name, setting.default(side))
+            for setting in self.settings
         }
 
-    def next_values(self, toggle: Toggle, side: str) -> tuple[str, ...]:
-        """Return the values that `t` cycles through. The fixed value comes next after another value was tried."""
-        tried = "" if self.accepts_commands(side) else self.shown_settings(side).get(toggle.name, "")
-        return toggle.following(self.settings(side).get(toggle.name, toggle.broken), tried)
+    def next_values(self, setting: SettingInfo, side: str) -> tuple[str, ...]:
+        """Return the values that the `t` key cycles through on a side, starting with the next one."""
+        tried = "" if self.accepts_commands(side) else self.shown_values(side).get(setting.name, "")
+        return setting.values_after(self.current_values(side).get(setting.name, setting.broken), tried)
 
-    def shown_settings(self, side: str) -> dict[str, str]:
-        """Return the displayed run's settings, the requested ones while it starts, or else the defaults."""
+    def shown_values(self, side: str) -> dict[str, str]:
+        """Return the setting values of the displayed run, or of a run that is starting, or else the defaults."""
         run = self.runs.get(side)
         if run is not None and run.toggles:
             return run.toggles
-        if side in (*self.going, *self.waiting):
-            return self.settings(side)
-        return {toggle.name: getattr(toggle, side) for toggle in self.toggles}
+        if side in (*self.going, *self.queued_sides):
+            return self.current_values(side)
+        return {setting.name: setting.default(side) for setting in self.settings}
 
     def changed_settings(self) -> dict[str, tuple[str, str]]:
         """Map each setting that differs between the two displayed runs to its broken and fixed values."""
-        broken, fixed = (self.shown_settings(side) for side in SIDES)
+        broken, fixed = (self.shown_values(side) for side in SIDES)
         return {name: (value, fixed[name]) for name, value in broken.items() if fixed.get(name, value) != value}
 
-    def tried(self, side: str) -> bool:
-        """Return whether a side's changed settings have already been run."""
+    def overrides_were_run(self, side: str) -> bool:
+        """Return whether a side has overrides and its latest finished run already used them."""
         run = self.runs.get(side)
-        return side in self.chosen and run is not None and run.over and self.settings(side) == run.toggles
+        return side in self.overrides and run is not None and run.over and self.current_values(side) == run.toggles
 
     def seed_to_keep(self, sides: Sequence[str]) -> int:
         """Return the seed that keeps the next run of `sides` comparable, or 0 if any seed will do.
@@ -288,7 +308,7 @@ class IncidentView(ModeView, frozen=True):
         This is the seed of the other side's run, or of the same side's run before a setting was changed. Only runs of
         this session count.
         """
-        modified = len(sides) == 1 and self.settings(sides[0]) != self.shown_settings(sides[0])
+        modified = len(sides) == 1 and self.current_values(sides[0]) != self.shown_values(sides[0])
         compared = [*(side for side in self.runs if side not in sides), *(sides if modified else ())]
         seeds = (
             run.opened.seed
@@ -297,35 +317,52 @@ class IncidentView(ModeView, frozen=True):
         )
         return next(seeds, 0)
 
-    def manual_partial_fix(self, side: str, toggle: str) -> dict[str, str]:
-        """Return the parts of the fix that a manual run had, to carry over when `toggle` is also part of the fix."""
+    def manual_partial_fix(self, side: str, setting_name: str) -> dict[str, str]:
+        """Return the settings of the minimal fix that were applied during a side's finished manual run.
+
+        They carry over to the next run when the user changes another setting of the fix, `setting_name`.
+        """
         run = self.runs.get(side)
-        minimal_fix = dict(setting.split("=", 1) for setting in self.card.cure) if self.card is not None else {}
-        if run is None or not run.over or not run.answers or self.chosen.get(side) or toggle not in minimal_fix:
+        minimal_fix = (
+            dict(assignment.split("=", 1) for assignment in self.card.minimal_fix) if self.card is not None else {}
+        )
+        if (
+            run is None
+            or not run.over
+            or not run.answers
+            or self.overrides.get(side)
+            or setting_name not in minimal_fix
+        ):
             return {}
         return {name: value for name, value in minimal_fix.items() if run.toggles.get(name) == value}
 
     def late_fix(self, run: RunView) -> tuple[str, str]:
-        """Return a fix that was set mid-run and its limitation: ("ttl=2s", "holds taken before never expire")."""
+        """Return a fix that was applied in the middle of a run and its limitation, or two empty strings.
+
+        Example: ("ttl=2s", "holds taken before never expire").
+        """
         set_mid_run = {fault.target for fault in run.faults if fault.do == "set"}
-        for toggle in self.toggles:
-            setting = f"{toggle.name}={toggle.canonical}"
-            if toggle.late and setting in set_mid_run and run.toggles.get(toggle.name) == toggle.canonical:
-                return setting, toggle.late
+        for setting in self.settings:
+            assignment = f"{setting.name}={setting.fixed}"
+            if setting.late_limitation and assignment in set_mid_run and run.toggles.get(setting.name) == setting.fixed:
+                return assignment, setting.late_limitation
         return "", ""
 
     def processes(self, side: str) -> tuple[str, ...]:
-        """Return the process names of the displayed run, in lane order."""
+        """Return the process names of the displayed run, in the timeline's order."""
         return tuple(process.name for process in ordered_processes(self.runs[side])) if side in self.runs else ()
 
     def editors(self, side: str) -> tuple[str, ...]:
-        """Return the processes of the displayed run that the user can type into."""
-        opened = self.runs[side].opened if side in self.runs else None
-        return tuple(member.name for member in opened.processes if member.editor) if opened is not None else ()
+        """Return the displayed run's collaborative text editors, the processes that the user can type into."""
+        description = self.runs[side].opened if side in self.runs else None
+        return (
+            tuple(member.name for member in description.processes if member.editor) if description is not None else ()
+        )
 
     @property
-    def toggles(self) -> tuple[Toggle, ...]:
-        return self.card.toggles if self.card is not None else ()
+    def settings(self) -> tuple[SettingInfo, ...]:
+        """The settings of the selected incident."""
+        return self.card.settings if self.card is not None else ()
 
     def urgent_parts(self) -> tuple[object, ...]:
         runs = tuple((side, tuple(run.processes)) for side, run in self.runs.items())
@@ -336,19 +373,22 @@ EMPTY_INCIDENT_VIEW = IncidentView()
 
 
 def with_differences(view: IncidentView) -> IncidentView:
-    """Return the view with `differences`, `as_card` and each run's fault effects recomputed."""
-    shown = view.runs["broken"].outcome if "broken" in view.runs else None
+    """Return the view with the comparison of its runs and `baseline_violations` recomputed.
+
+    Values that are bad in both runs are marked as effects of the fault rather than of the bug.
+    """
+    outcome = view.runs["broken"].outcome if "broken" in view.runs else None
     if (
-        shown is not None
-        and not shown.by_hand
-        and all(shown.toggles.get(toggle.name) == toggle.broken for toggle in view.toggles)
+        outcome is not None
+        and not outcome.by_hand
+        and all(outcome.toggles.get(setting.name) == setting.broken for setting in view.settings)
     ):
-        view = msgspec.structs.replace(view, as_card=shown.violations.count)
+        view = msgspec.structs.replace(view, baseline_violations=outcome.violations.count)
     if view.pair is None:
         return msgspec.structs.replace(view, differences=None)
     broken, fixed = (view.runs[side] for side in SIDES)
-    alike = bad_in_both_runs(broken, fixed)
-    runs = {side: msgspec.structs.replace(run, struck=alike) for side, run in view.runs.items()}
+    fault_effects = bad_in_both_runs(broken, fixed)
+    runs = {side: msgspec.structs.replace(run, struck=fault_effects) for side, run in view.runs.items()}
     return msgspec.structs.replace(
-        view, runs=runs, differences=compare_runs(broken, fixed, view.card.cure if view.card else ())
+        view, runs=runs, differences=compare_runs(broken, fixed, view.card.minimal_fix if view.card else ())
     )

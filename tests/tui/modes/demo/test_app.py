@@ -44,13 +44,13 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tui.modes.demo.controller.TICK_S", 0.01)
-    ui = ui_state(DemoState(("stale-lock-holder",), recorded=True), screen="demo", lab=False)
+    ui = ui_state(DemoState(("stale-lock-holder",), recorded_only=True), screen="demo", lab=False)
     options = DashboardOptions([IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(DemoMode).enter())
     app = FaultlineApp(IdleSession(), EMPTY, ui, staging=options)
     changed = asyncio.Event()
     app.store.listen(changed.set)
     async with app.run_test(size=(80, 24)) as pilot:
-        while not (app.store.ui.of(DemoState).gone_s and app.store.get(IncidentView).card):
+        while not (app.store.ui.of(DemoState).elapsed_s and app.store.get(IncidentView).card):
             changed.clear()
             await changed.wait()
         monkeypatch.undo()

@@ -15,9 +15,9 @@ from scenarios.card.questions import letter_of
 from tests.tui.builders import MODES, build_context, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text
-from tui.modes.demo.controller import LATE_S, LONG_S
+from tui.modes.demo.controller import LIVE_RUN_MAX_S, START_TIMEOUT_S
 from tui.modes.demo.mode import DemoMode
-from tui.modes.demo.panes.steps import next_row
+from tui.modes.demo.panes.steps import presenter_status_row
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
@@ -27,23 +27,23 @@ from tui.shell.store import Store
 STOPS = ("stale-lock-holder", "election-storm")
 
 
-class Shown:
+class FakePlayback:
     """A fake playback that logs the pairs it is asked to play."""
 
     def __init__(self, asked: list[str]) -> None:
-        self._pairs_requested = asked
+        self._log = asked
 
-    def go(self, side: str) -> None:
+    def start_side(self, side: str) -> None:
         pass
 
-    def end(self) -> None:
+    def stop(self) -> None:
         pass
 
-    def stand(self, *, still: bool) -> None:
+    def set_frozen(self, *, frozen: bool) -> None:
         pass
 
-    async def play(self, slug: str, pair: tuple[Path, Path], told: list[str], pace: float) -> None:
-        self._pairs_requested.append(f"show {' '.join(map(str, pair))}{f', {told[0]} is told' if told else ''}")
+    async def play(self, slug: str, pair: tuple[Path, Path], presented: list[str], time_scale: float) -> None:
+        self._log.append(f"show {' '.join(map(str, pair))}{f', {presented[0]} is told' if presented else ''}")
 
 
 class Stage:
@@ -61,7 +61,7 @@ class Stage:
         context = build_context(self.store, self)
         context.controller(IncidentsMode).runs = self
         self.keys = context.controller(DemoMode)
-        self.keys._playback = Shown(self.asked)  # type: ignore[assignment]
+        self.keys._playback = FakePlayback(self.asked)  # type: ignore[assignment]
         self.keyboard = Keyboard(context)
 
     async def press(self, *keys: str) -> DemoState:
@@ -83,12 +83,12 @@ class Stage:
     def turn_to(self, slug: str) -> None:
         self.asked.append(slug)
 
-    async def run(self, slug: str, sides: tuple[str, ...], *, waits: bool = False) -> None:
-        self.asked.append("set up" if waits else "run")
+    async def run(self, slug: str, sides: tuple[str, ...], *, hold_workload: bool = False) -> None:
+        self.asked.append("set up" if hold_workload else "run")
         self._over.clear()
         await self._over.wait()
 
-    async def recorded(self, slug: str) -> tuple[Path, ...]:
+    async def find_recorded_pair(self, slug: str) -> tuple[Path, ...]:
         if not self.kept:
             raise UsageError("none is kept")
         return self.kept
@@ -100,14 +100,14 @@ class Stage:
     def know(self, view: IncidentView) -> None:
         self.store.publish(view)
 
-    async def end(self) -> None:
+    async def stop(self) -> None:
         self._over.set()
 
-    def go(self, side: str) -> None:
+    def start_workload(self, side: str) -> None:
         self.asked.append(f"go {side}")
 
-    def stand(self, *, still: bool) -> None:
-        self.asked.append("stand" if still else "go on")
+    def set_frozen(self, *, frozen: bool) -> None:
+        self.asked.append("freeze-runs" if frozen else "go on")
 
     # ---- dashboard
 
@@ -172,9 +172,9 @@ async def test_going_back_does_not_affect_runs() -> None:
 async def test_restart_creates_new_runs_and_resets_the_clock() -> None:
     stage = await entered()
     await stage.press("n", "n", "n")
-    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), left_s=7))
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), remaining_s=7))
     demo = await stage.press("A")
-    assert (demo.slug, demo.step, demo.left_s) == ("stale-lock-holder", "question", demo.each_s)
+    assert (demo.slug, demo.step, demo.remaining_s) == ("stale-lock-holder", "question", demo.incident_duration_s)
     assert stage.asked[-2:] == ["stale-lock-holder", "set up"]
     stage.close()
 
@@ -193,9 +193,9 @@ async def test_restart_hides_the_aborted_runs() -> None:
         for pane in ("stage", "stage_sentence")
     ]
     assert "stopped early" not in joined_text([row for rows in shown for row in rows])
-    assert "starting" in joined_text([next_row(stage.store.get(IncidentView), stage.store.ui)])
+    assert "starting" in joined_text([presenter_status_row(stage.store.get(IncidentView), stage.store.ui)])
     await stage.settled()
-    assert not stage.store.ui.of(DemoState).clears
+    assert not stage.store.ui.of(DemoState).discarding_runs
     stage.close()
 
 
@@ -254,10 +254,10 @@ async def test_first_and_last_incident_are_reported() -> None:
 
 async def test_agenda_opens_an_incident_and_closes_on_other_keys() -> None:
     stage = await entered()
-    assert (await stage.press("escape")).chosen == 0
-    assert (await stage.press("down", "down", "up", "down")).chosen == 1
+    assert (await stage.press("escape")).agenda_cursor == 0
+    assert (await stage.press("down", "down", "up", "down")).agenda_cursor == 1
     demo = await stage.press("enter")
-    assert (demo.slug, demo.chosen, demo.step) == ("election-storm", -1, "question")
+    assert (demo.slug, demo.agenda_cursor, demo.step) == ("election-storm", -1, "question")
     assert stage.asked[2:] == ["election-storm", "set up"]
     for key in ("n", "escape", "A", "q", "pagedown", "enter"):
         assert (await stage.press("escape", key)) == demo
@@ -309,10 +309,10 @@ async def test_late_run_falls_back_after_ten_seconds() -> None:
     stage.kept = (Path("broken"), Path("canonical"))
     stage.store.publish(replace(incidents_at(0.5, ("broken",)), runs={}))
     await stage.press("n")
-    for seconds in range(1, LATE_S + 2):
+    for seconds in range(1, START_TIMEOUT_S + 2):
         stage.keys.replace_failing_run()
         await stage.settled()
-        assert bool(stage.said) == (seconds > LATE_S)
+        assert bool(stage.said) == (seconds > START_TIMEOUT_S)
     assert stage.asked[-1] == "show broken canonical"
     stage.close()
 
@@ -320,7 +320,7 @@ async def test_late_run_falls_back_after_ten_seconds() -> None:
 async def test_recorded_demo_starts_no_runs() -> None:
     stage = Stage()
     stage.kept = (Path("broken"), Path("canonical"))
-    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), recorded=True))
+    stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), recorded_only=True))
     stage.keys.enter()
     await stage.settled()
     await stage.press("n", "N")
@@ -335,13 +335,13 @@ async def test_recorded_demo_starts_no_runs() -> None:
 
 async def test_freeze_ends_with_the_same_key_or_the_next_step() -> None:
     stage = await entered()
-    assert not (await stage.press("space")).stands
+    assert not (await stage.press("space")).frozen
     stage.store.publish(incidents_at(0.5, ("broken",)))
-    assert (await stage.press("n", "space")).stands
-    assert not (await stage.press("space")).stands
+    assert (await stage.press("n", "space")).frozen
+    assert not (await stage.press("space")).frozen
     demo = await stage.press("space", "n")
-    assert (demo.stands, demo.step) == (False, "remedies")
-    assert stage.asked[3:] == ["stand", "go on", "stand", "go on"]
+    assert (demo.frozen, demo.step) == (False, "remedies")
+    assert stage.asked[3:] == ["freeze-runs", "go on", "freeze-runs", "go on"]
     stage.close()
 
 
@@ -349,7 +349,7 @@ async def test_slow_run_falls_back_before_it_starts() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
     for about_s, said in (
-        (LONG_S, []),
+        (LIVE_RUN_MAX_S, []),
         (98.0, ["the run would take 98 s on this busy machine: showing a recording instead"]),
     ):
         stage.store.publish(replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s}))

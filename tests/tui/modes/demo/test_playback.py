@@ -41,15 +41,15 @@ def front(monkeypatch: pytest.MonkeyPatch) -> Front:
 
 async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, pace=FAST))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, time_scale=FAST))
     await front.until_told()
     assert {run.phase for run in front.view.runs.values()} == {"waiting"}
     assert not any(run.went_ns for run in front.view.runs.values())
-    playback.go("broken")
+    playback.start_side("broken")
     while front.view.runs["broken"].outcome is None:
         await front.until_told()
     assert front.view.runs["canonical"].phase == "waiting"
-    playback.go("canonical")
+    playback.start_side("canonical")
     await playing
     assert [run.outcome.verdict for run in front.view.runs.values() if run.outcome is not None] == ["FAIL", "PASS"]
     assert front.view.differences is not None
@@ -59,30 +59,30 @@ async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Fro
 
 async def test_presented_side_is_complete_immediately(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, told=("broken",)))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, presented=("broken",)))
     while not any(run.outcome for run in front.view.runs.values()):
         await front.until_told()
     assert front.view.runs["canonical"].phase == "waiting"
-    playback.end()
+    playback.stop()
     await playing
 
 
 async def test_paused_playback_resumes_at_the_same_position(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, pace=FAST))
-    playback.go("broken")
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, time_scale=FAST))
+    playback.start_side("broken")
     while not (front.view.runs and front.view.runs["broken"].went_ns):
         await front.until_told()
-    playback.stand(still=True)
+    playback.set_frozen(frozen=True)
     await front.until_told()
     stood_ns = front.view.runs["broken"].now_ns
     for _ in range(5):
         await front.until_told()
     assert front.view.runs["broken"].now_ns == stood_ns
-    playback.stand(still=False)
+    playback.set_frozen(frozen=False)
     while front.view.runs["broken"].outcome is None:
         await front.until_told()
-    playback.end()
+    playback.stop()
     await playing
 
 

@@ -29,13 +29,14 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
         healthy(),
         ui,
         staging=DashboardOptions(
-            [IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(IncidentsMode).visit(run_dir)
+            [IncidentsMode(tmp_path)],
+            begin=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
-        while "charged by" not in text_of(app, "findings"):
+        while "charged by" not in text_of(app, "incident_verdict"):
             await pilot.pause()
-        assert "order-1: charged by w2, and again by w1" in text_of(app, "findings")
+        assert "order-1: charged by w2, and again by w1" in text_of(app, "incident_verdict")
         await pilot.press("enter")
         await painted(pilot)
         assert isinstance(app.screen, RecordsScreen)
@@ -60,11 +61,12 @@ async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str,
         healthy(),
         ui,
         staging=DashboardOptions(
-            [IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(IncidentsMode).visit(run_dir)
+            [IncidentsMode(tmp_path)],
+            begin=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
-        while "charged by" not in text_of(app, "findings"):
+        while "charged by" not in text_of(app, "incident_verdict"):
             await pilot.pause()
         await pilot.press("enter")
         await painted(pilot)

@@ -31,12 +31,12 @@ async def test_busy_machine_raises_the_scale_unless_one_is_given(
     monkeypatch.setattr(runs_module, "measure_scale", lambda _: 4)
     house = await opened(tmp_path, scale=asked)
     await house.incident_runs.run(SLUG, ("broken", "canonical"))
-    await house.incident_runs.run(SLUG, ("broken",), by_hand=True)
+    await house.incident_runs.run(SLUG, ("broken",), manual=True)
     assert [request.options.scale for request in begun] == [scales[0], *scales]
     demo = load(SLUG).card.demo
     assert demo is not None
     monkeypatch.setattr(runs_module, "measure_scale", lambda _: 1)
-    await house.incident_runs.run(SLUG, ("broken",), waits=True)  # the demo's minimum scale
+    await house.incident_runs.run(SLUG, ("broken",), hold_workload=True)  # the demo's minimum scale
     assert begun[-1].options.scale == demo.scale > 1
     assert house.said == [("this machine is busy: running with --scale 4 (longer timeouts)", False)] * says
 

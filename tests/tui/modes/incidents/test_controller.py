@@ -43,33 +43,33 @@ class FakeRuns:
     async def load(self) -> None:
         self.asked.append(("load",))
 
-    def list_reported(self) -> None:
+    def publish_preliminary_catalog(self) -> None:
         """Do nothing: the view is already loaded."""
 
     def turn_to(self, slug: str) -> None:
         self.asked.append(("turn to", slug))
 
-    async def read(self, slug: str) -> None:
+    async def load_stored_runs(self, slug: str) -> None:
         """Do nothing: there are no stored runs."""
 
     async def open(self, run_dir: Path) -> None:
         self.asked.append(("open", run_dir.name))
 
     async def run(
-        self, slug: str, sides: tuple[str, ...], *, by_hand: bool = False, without: tuple[str, ...] = ()
+        self, slug: str, sides: tuple[str, ...], *, manual: bool = False, without: tuple[str, ...] = ()
     ) -> None:
-        self.asked.append(("run", slug, *sides, *(["by hand"] if by_hand else [])))
+        self.asked.append(("run", slug, *sides, *(["by hand"] if manual else [])))
 
-    async def end(self) -> None:
+    async def stop(self) -> None:
         self.asked.append(("end",))
 
-    def ask(self, slug: str, side: str, text: str) -> None:
+    def send_command(self, slug: str, side: str, text: str) -> None:
         self.asked.append((side, text))
 
-    def raw(self, side: str, finding: int) -> list[tuple[str, str]]:
+    def violation_records(self, side: str, finding: int) -> list[tuple[str, str]]:
         return [("history/w1:1", "{}")]
 
-    def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
+    def override_setting(self, slug: str, side: str, toggle: str, value: str) -> None:
         if value == "maybe":
             raise UsageError("no such value")
         self.asked.append(("choose", side, toggle, value))
@@ -159,9 +159,9 @@ def test_enter_runs_both_variants_of_an_untried_incident() -> None:
     """Until stored runs have been read, enter opens the records instead."""
     unread = replace(incidents_at(), runs={}, differences=None)
     assert Bench(unread).press("enter").incident_runs.asked == []
-    untried = Bench(replace(unread, read=True))
-    assert untried.press("enter").incident_runs.asked == [("run", SLUG, *SIDES)]
-    assert Bench(replace(incidents_at(), read=True)).press("enter").incident_runs.asked == []
+    has_no_runs = Bench(replace(unread, stored_runs_loaded=True))
+    assert has_no_runs.press("enter").incident_runs.asked == [("run", SLUG, *SIDES)]
+    assert Bench(replace(incidents_at(), stored_runs_loaded=True)).press("enter").incident_runs.asked == []
 
 
 def test_pause_prompts_for_a_duration_and_can_be_cancelled() -> None:
@@ -176,8 +176,8 @@ def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
     assert bench.press("tab", "down").ui.of(IncidentState).process == "fraud"  # the course has the same cursor
     assert bench.press("tab", "down").ui.of(IncidentState).toggle == "lock"
     bench = Bench(incidents_at()).press("shift+tab", "shift+tab", "down", "down")
-    assert bench.pane() == "findings"
-    assert bench.ui.of(IncidentState).finding == 2
+    assert bench.pane() == "incident_verdict"
+    assert bench.ui.of(IncidentState).violation_index == 2
     assert bench.press("enter").opened == ["records"]
 
 
@@ -197,10 +197,20 @@ def test_comparison_changes_settings_on_the_broken_side() -> None:
 
 def test_tab_skips_the_unselected_run_panel() -> None:
     bench = Bench()
-    assert [bench.press("tab").pane() for _ in range(4)] == ["course", "toggles", "findings", "broken"]
+    assert [bench.press("tab").pane() for _ in range(4)] == [
+        "incident_timeline",
+        "toggles",
+        "incident_verdict",
+        "broken",
+    ]
     bench.press("right")
     assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
-    assert [bench.press("shift+tab").pane() for _ in range(4)] == ["findings", "toggles", "course", "canonical"]
+    assert [bench.press("shift+tab").pane() for _ in range(4)] == [
+        "incident_verdict",
+        "toggles",
+        "incident_timeline",
+        "canonical",
+    ]
 
 
 def with_a_proxy() -> IncidentView:
@@ -309,7 +319,7 @@ def test_stop_does_not_affect_another_incident() -> None:
         card=build_incident_card(entry("lock-leak-crash")),
         runs={},
         going=(),
-        elsewhere=incidents_at(1.6),
+        background_view=incidents_at(1.6),
     )
     bench = Bench(other, slug="lock-leak-crash").press("s")
     assert bench.incident_runs.asked == []
@@ -349,7 +359,7 @@ def test_disarmed_keys_inject_no_faults() -> None:
 
 def test_opening_a_finished_run_selects_its_side() -> None:
     bench = Bench(replace(incidents_at(), runs={"canonical": incidents_at().runs["canonical"]}, differences=None))
-    bench.incident_keys.visit(Path("/runs/one"))
+    bench.incident_keys.open_finished_run(Path("/runs/one"))
     assert bench.incident_runs.asked == [("load",), ("open", "one")]
     assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
 
@@ -365,10 +375,10 @@ def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None
     bench = Bench(toggle="fencing", process="w1")
     view = bench.store.get(IncidentView)
     assert view.card is not None
-    bench.incident_keys.publish(replace(view, card=replace(view.card, toggles=()), runs={}, going=()))
+    bench.incident_keys.publish(replace(view, card=replace(view.card, settings=()), runs={}, going=()))
     assert bench.ui.of(IncidentState).toggle == ""
     assert bench.ui.of(IncidentState).process == "w1"  # the next run has it again
-    bench.incident_keys.ask("pause w1 1s")
+    bench.incident_keys.send_command("pause w1 1s")
     assert bench.said == ["column 7: 'w1' is not a process: none is running"]
 
 

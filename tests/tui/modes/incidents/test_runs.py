@@ -18,7 +18,7 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.incidents import runs as runs_module
-from tui.modes.incidents.runs import ENDED, IncidentRuns, Settings, build_incident_card
+from tui.modes.incidents.runs import STOPPED_EARLY, IncidentRuns, Settings, build_incident_card
 from tui.modes.incidents.view import IncidentView
 
 SLUG = "stale-lock-holder"
@@ -61,8 +61,8 @@ async def test_catalog_lists_all_reported_incidents(tmp_path: Path) -> None:
     card = harness.incident_runs.view.card
     assert card is not None
     assert card.slug == SLUG
-    assert [toggle.name for toggle in card.toggles if toggle.hot] == ["fencing"]
-    assert {key for key, _, _ in card.parts} >= {"summary", "report", "patterns", "canonical", "faults", "lesson"}
+    assert [toggle.name for toggle in card.settings if toggle.live] == ["fencing"]
+    assert {key for key, _, _ in card.sections} >= {"summary", "report", "patterns", "canonical", "faults", "lesson"}
     assert harness.incident_runs.view.runs == {}
 
 
@@ -70,14 +70,14 @@ async def test_expected_duration_is_known_before_the_first_run(tmp_path: Path) -
     """The estimate comes from the spec, at the requested scale."""
     usual_s = load(SLUG).card.scenario.usual_s
     view = (await opened(tmp_path, scale=2.0)).incident_runs.view
-    assert view.untried
+    assert view.has_no_runs
     assert view.expected_s == {"broken": 2 * usual_s[0], "canonical": 2 * usual_s[1]}
     assert view.expected_both_s > 2 * max(usual_s)
 
 
 async def test_unimplemented_incident_is_listed_but_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bare = Entry(entry(SLUG).row, None)
-    assert not build_incident_card(bare).built
+    assert not build_incident_card(bare).implemented
     harness = await opened(tmp_path)
     monkeypatch.setattr(runs_module, "entry", lambda slug: bare)
     with pytest.raises(UsageError, match="not implemented"):
@@ -87,26 +87,26 @@ async def test_unimplemented_incident_is_listed_but_not_run(tmp_path: Path, monk
 async def test_command_without_a_run_is_rejected(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
     with pytest.raises(UsageError, match="no broken run is in progress"):
-        harness.incident_runs.ask(SLUG, "broken", "pause w1")
-    harness.incident_runs.view = replace(harness.incident_runs.view, waiting=("broken",))
+        harness.incident_runs.send_command(SLUG, "broken", "pause w1")
+    harness.incident_runs.view = replace(harness.incident_runs.view, queued_sides=("broken",))
     with pytest.raises(UsageError, match="the broken run is still starting"):
-        harness.incident_runs.ask(SLUG, "broken", "pause w1")
+        harness.incident_runs.send_command(SLUG, "broken", "pause w1")
 
 
 async def test_invalid_setting_is_rejected(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
-    harness.incident_runs.choose(SLUG, "broken", "ttl_ms", "500")
-    assert harness.incident_runs.view.settings("broken")["ttl_ms"] == "500"
+    harness.incident_runs.override_setting(SLUG, "broken", "ttl_ms", "500")
+    assert harness.incident_runs.view.current_values("broken")["ttl_ms"] == "500"
     with pytest.raises(UsageError, match="expected one of"):
-        harness.incident_runs.choose(SLUG, "broken", "ttl_ms", "1")
-    assert harness.incident_runs.view.chosen == {"broken": {"ttl_ms": "500"}}
+        harness.incident_runs.override_setting(SLUG, "broken", "ttl_ms", "1")
+    assert harness.incident_runs.view.overrides == {"broken": {"ttl_ms": "500"}}
 
 
 async def test_tried_setting_is_reset_when_both_sides_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Kept)
     harness = await opened(tmp_path)
     runs = harness.incident_runs
-    runs.choose(SLUG, "broken", "fencing", "off")
+    runs.override_setting(SLUG, "broken", "fencing", "off")
     await runs.run(SLUG, ("broken",))
     await runs.run(SLUG, ("broken",))
     with monkeypatch.context() as calm:
@@ -114,14 +114,14 @@ async def test_tried_setting_is_reset_when_both_sides_run(tmp_path: Path, monkey
             runs_module, "condition_holds", lambda *_: False
         )  # no fault would be injected, so nothing runs or is reset
         with pytest.raises(UsageError, match="no fault to inject"):
-            await runs.run(SLUG, ("broken",), by_hand=True)
-    assert runs.view.chosen == {"broken": {"fencing": "off"}}
-    runs.choose(SLUG, "broken", "ttl_ms", "500")  # not tried yet
+            await runs.run(SLUG, ("broken",), manual=True)
+    assert runs.view.overrides == {"broken": {"fencing": "off"}}
+    runs.override_setting(SLUG, "broken", "ttl_ms", "500")  # not tried yet
     await runs.run(SLUG, ("broken", "canonical"))
-    assert runs.view.chosen == {"broken": {"fencing": "off", "ttl_ms": "500"}}
-    runs.choose(SLUG, "broken", "ttl_ms", "1000")
+    assert runs.view.overrides == {"broken": {"fencing": "off", "ttl_ms": "500"}}
+    runs.override_setting(SLUG, "broken", "ttl_ms", "1000")
     await runs.run(SLUG, ("broken", "canonical"))
-    assert runs.view.chosen == {}
+    assert runs.view.overrides == {}
 
 
 class Kept:
@@ -171,9 +171,9 @@ async def test_session_runs_are_distinguished_from_stored_runs(
     assert [side for side in ("broken", "canonical") if harness.incident_runs.view.is_from_earlier_session(side)] == [
         "canonical"
     ]
-    assert harness.incident_runs.newest == {(SLUG, "broken"): harness.run("broken")}
+    assert harness.incident_runs.latest_runs == {(SLUG, "broken"): harness.run("broken")}
     assert (harness.run("broken").outcome is not None) == judged
-    assert harness.run("broken").lost == ("" if judged else ENDED)
+    assert harness.run("broken").lost == ("" if judged else STOPPED_EARLY)
 
 
 async def test_second_side_reuses_the_seed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -195,19 +195,19 @@ async def test_run_stays_with_its_incident_when_another_is_selected(
     harness = await opened(tmp_path, scale=1.0)
     runs = harness.incident_runs
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(runs.run(SLUG, ("broken",), waits=True))
+        tasks.create_task(runs.run(SLUG, ("broken",), hold_workload=True))
         await harness.until(lambda view: view.going)
         await runs.look("lock-leak-crash")
         assert (runs.view.slug, runs.view.going, runs.view.runs) == ("lock-leak-crash", (), {})
-        assert runs.view.running is not None
-        assert runs.view.running.slug == SLUG
+        assert runs.view.running_view is not None
+        assert runs.view.running_view.slug == SLUG
         with pytest.raises(UsageError, match="stale-lock-holder is still running"):
             await runs.run("lock-leak-crash", ("broken",))
         with pytest.raises(UsageError, match="no broken run is in progress"):
-            runs.ask("lock-leak-crash", "broken", "pause w1")
-        runs.go("broken")
+            runs.send_command("lock-leak-crash", "broken", "pause w1")
+        runs.start_workload("broken")
         Waiting.up.set()
-        await harness.until(lambda view: view.running is None)
+        await harness.until(lambda view: view.running_view is None)
         assert runs.view.runs == {}
     runs.turn_to(SLUG)
     assert harness.run("broken").outcome is not None
@@ -246,9 +246,9 @@ async def test_waiting_run_can_be_released_before_it_is_ready(tmp_path: Path, mo
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), waits=True))
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
         await harness.until(lambda view: view.going)
-        harness.incident_runs.go("broken")
+        harness.incident_runs.start_workload("broken")
         Waiting.up.set()
     assert harness.run("broken").outcome is not None
 
@@ -259,9 +259,9 @@ async def test_waiting_run_can_be_released_once_it_is_ready(tmp_path: Path, monk
     Waiting.up.set()  # the session opens without suspending, so it exists as soon as the side is running
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), waits=True))
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
         await harness.until(lambda view: view.going)
-        harness.incident_runs.go("broken")
+        harness.incident_runs.start_workload("broken")
     assert harness.run("broken").outcome is not None
 
 
@@ -270,11 +270,11 @@ async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monk
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), waits=True))
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
         await harness.until(lambda view: view.going)
-        await harness.incident_runs.end()
+        await harness.incident_runs.stop()
         Waiting.up.set()
-    assert harness.run("broken").lost == ENDED
+    assert harness.run("broken").lost == STOPPED_EARLY
     assert harness.incident_runs.view.going == ()
 
 
@@ -292,7 +292,7 @@ async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:
         "broken": "FAIL",
         "canonical": "PASS",
     }
-    raw = harness.incident_runs.raw("broken", 0)
+    raw = harness.incident_runs.violation_records("broken", 0)
     assert len(raw) == 2
     assert all('"kind":"charged"' in line for _, line in raw)
     # The next session finds the stored runs.
@@ -317,7 +317,7 @@ async def test_timing_sensitive_variants_run_sequentially(
     harness = await opened(tmp_path)
     await harness.incident_runs.run(SLUG, ("broken", "canonical"))
     assert {view.going for view in harness.views} == {(), ("broken",), ("canonical",)}
-    assert any(view.going == ("broken",) and view.waiting == ("canonical",) for view in harness.views)
+    assert any(view.going == ("broken",) and view.queued_sides == ("canonical",) for view in harness.views)
     if runner == "real":
         outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
         assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
@@ -332,14 +332,14 @@ async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
         await harness.until(lambda view: "broken" in view.runs and view.runs["broken"].went_ns)
         with pytest.raises(UsageError, match="a run is in progress"):
             await harness.incident_runs.run(SLUG, ("canonical",))
-        harness.incident_runs.ask(SLUG, "broken", "set fencing on")
+        harness.incident_runs.send_command(SLUG, "broken", "set fencing on")
         await harness.until(lambda view: view.runs["broken"].toggles["fencing"] == "on")
-        await harness.incident_runs.end()
+        await harness.incident_runs.stop()
         await playing
     assert ("fencing set to on", False) in harness.said
     assert harness.run("broken").outcome is None
     assert harness.run("broken").lost == "it was stopped early"
-    assert harness.incident_runs.view.settings("broken")["fencing"] == "off"  # for the next run
+    assert harness.incident_runs.view.current_values("broken")["fencing"] == "off"  # for the next run
 
 
 @pytest.mark.processes
@@ -355,7 +355,7 @@ async def test_startup_failure_is_reported(tmp_path: Path, refused_port: int) ->
 async def test_manual_run_needs_a_fault(tmp_path: Path) -> None:
     harness = await opened(tmp_path, scale=1.0)
     with pytest.raises(UsageError, match="no fault to inject"):
-        await harness.incident_runs.run("bloom-skips-urls", ("broken",), by_hand=True)
+        await harness.incident_runs.run("bloom-skips-urls", ("broken",), manual=True)
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import Bench
-from tui.modes.incidents.reducer import IncidentItemChosen
+from tui.modes.incidents.reducer import SelectionChanged
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 
@@ -29,7 +29,7 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
         "fencing",
         "fencing → on",
     )  # starting a run selects a live setting
-    cold.store.act(IncidentItemChosen("toggle", "ttl_ms"))
+    cold.store.act(SelectionChanged("toggle", "ttl_ms"))
     assert (cold.ui.of(IncidentState).turn, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms is not a live setting: change it after the run ends"]
 
@@ -37,8 +37,8 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
 def test_cycling_skips_incompatible_values() -> None:
     card = incidents_at().card
     assert card is not None
-    toggles = tuple(replace(toggle, values=("off", "maybe", "on"), canonical="maybe") for toggle in card.toggles)
-    over = Bench(replace(incidents_at(), card=replace(card, toggles=toggles))).press("t")
+    toggles = tuple(replace(toggle, values=("off", "maybe", "on"), fixed="maybe") for toggle in card.settings)
+    over = Bench(replace(incidents_at(), card=replace(card, settings=toggles))).press("t")
     assert over.incident_runs.asked == [("choose", "broken", "fencing", "on")]
     assert over.said == ["no such value"]
     assert over.ui.last.text == "fencing=on for the next broken run"
@@ -49,24 +49,24 @@ def test_fixed_value_follows_a_tried_value() -> None:
     card, broken = view.card, view.runs["broken"]
     assert card is not None
     toggles = tuple(
-        replace(toggle, values=("off", "maybe", "on")) for toggle in card.toggles if toggle.name == "fencing"
+        replace(toggle, values=("off", "maybe", "on")) for toggle in card.settings if toggle.name == "fencing"
     )
     ran = replace(broken, toggles={**broken.toggles, "fencing": "maybe"})
-    view = replace(view, card=replace(card, toggles=toggles), runs={**view.runs, "broken": ran})
+    view = replace(view, card=replace(card, settings=toggles), runs={**view.runs, "broken": ran})
     for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
         assert (
-            Bench(replace(view, chosen={"broken": {"fencing": now}}), toggle="fencing").ui.of(IncidentState).turn[0]
+            Bench(replace(view, overrides={"broken": {"fencing": now}}), toggle="fencing").ui.of(IncidentState).turn[0]
             == f"fencing → {then}"
         )
-    tried = Bench(replace(view, chosen={"broken": {"fencing": "maybe"}}), toggle="fencing")
+    tried = Bench(replace(view, overrides={"broken": {"fencing": "maybe"}}), toggle="fencing")
     assert tried.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
 
 
 def test_footer_reflects_whether_a_setting_can_change() -> None:
     going, card = incidents_at(1.6), incidents_at().card
     assert card is not None
-    cold = replace(card, toggles=tuple(replace(toggle, hot=False) for toggle in card.toggles))
+    cold = replace(card, settings=tuple(replace(toggle, live=False) for toggle in card.settings))
     assert not Bench(going).ui.of(IncidentState).cold
     assert Bench(replace(going, card=cold)).ui.of(IncidentState).cold
     assert not Bench(replace(incidents_at(), card=cold)).ui.of(IncidentState).cold
-    assert Bench(replace(incidents_at(), card=replace(card, toggles=()))).ui.of(IncidentState).cold
+    assert Bench(replace(incidents_at(), card=replace(card, settings=()))).ui.of(IncidentState).cold

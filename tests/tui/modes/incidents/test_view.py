@@ -22,17 +22,19 @@ def test_run_with_skipped_faults_is_not_compared_with_a_faulted_run() -> None:
 def test_setting_counts_as_tried_once_its_run_ends() -> None:
     over = incidents_at()
     toggles = over.runs["broken"].toggles | {"fencing": "on"}
-    chosen = replace(over, chosen={"broken": {"fencing": "on"}})
-    assert not chosen.tried("broken")
-    assert replace(chosen, runs={**over.runs, "broken": replace(over.runs["broken"], toggles=toggles)}).tried("broken")
-    assert not over.tried("broken")
+    chosen = replace(over, overrides={"broken": {"fencing": "on"}})
+    assert not chosen.overrides_were_run("broken")
+    assert replace(
+        chosen, runs={**over.runs, "broken": replace(over.runs["broken"], toggles=toggles)}
+    ).overrides_were_run("broken")
+    assert not over.overrides_were_run("broken")
 
 
 def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
     over = incidents_at(sides=("broken",))
     opened = over.runs["broken"].opened
     assert opened is not None
-    turned = replace(over, chosen={"broken": {"fencing": "on"}})
+    turned = replace(over, overrides={"broken": {"fencing": "on"}})
     assert turned.seed_to_keep(("broken",)) == opened.seed
     assert over.seed_to_keep(("canonical",)) == opened.seed
     assert over.seed_to_keep(("broken",)) == 0, "the same once more shows something only with another one"
@@ -43,14 +45,14 @@ def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
 def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
     over = incidents_at()
     assert over.card is not None
-    over = replace(over, card=replace(over.card, cure=("fencing=on", "lock=raft")))
+    over = replace(over, card=replace(over.card, minimal_fix=("fencing=on", "lock=raft")))
     turned = replace(
         over.runs["broken"], toggles=over.runs["broken"].toggles | {"fencing": "on"}, answers=("as it happened",)
     )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
     assert by_hand.manual_partial_fix("broken", "lock") == {"fencing": "on"}
     assert by_hand.manual_partial_fix("broken", "ttl_ms") == {}, "which is no part of it"
-    assert replace(by_hand, chosen={"broken": {"fencing": "off"}}).manual_partial_fix("broken", "lock") == {}, (
+    assert replace(by_hand, overrides={"broken": {"fencing": "off"}}).manual_partial_fix("broken", "lock") == {}, (
         "somebody chose since"
     )
     assert over.manual_partial_fix("broken", "lock") == {}
@@ -62,5 +64,5 @@ def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: p
     )
     runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, Settings())
     runs.turn_to("stale-lock-holder")
-    runs.choose("stale-lock-holder", "broken", "lock", "raft")
-    assert runs.view.chosen == {"broken": {"fencing": "on", "lock": "raft"}}
+    runs.override_setting("stale-lock-holder", "broken", "lock", "raft")
+    assert runs.view.overrides == {"broken": {"fencing": "on", "lock": "raft"}}

@@ -20,7 +20,7 @@ from tui.modes.lab.panes import title
 
 GOING = incidents_at(0.1, ("broken",))
 ASKING = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1", 2_500.0),))})
-ANOTHER = replace(ASKING, card=build_incident_card(entry("lock-leak-crash")), runs={}, going=(), elsewhere=ASKING)
+ANOTHER = replace(ASKING, card=build_incident_card(entry("lock-leak-crash")), runs={}, going=(), background_view=ASKING)
 
 
 def heading(bench: Bench, width: int) -> str:

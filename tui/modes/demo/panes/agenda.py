@@ -9,31 +9,35 @@ from tui.modes.demo.state import DemoState
 from tui.state import Row
 from tui.widgets.drawing.spans import count, fit
 
-LEAD = "   "
+INDENT = "   "
 
 
 def agenda_rows(demo: DemoState, width: int, height: int) -> list[Row]:
     """Render as many agenda entries as fit around the selected one."""
-    minutes = len(demo.stops) * demo.each_s // 60
-    head = f"{count(len(demo.stops), 'incident')} in {count(minutes, 'minute')}; {clock(demo.gone_s)} elapsed"
-    room = max(1, height - 3)
-    first = max(0, min(demo.chosen - room // 2, len(demo.stops) - room))
-    lines = [_line(demo, place) for place in range(first, min(len(demo.stops), first + room))]
-    return fit([(), ((LEAD, ""), (head, "dim")), (), *lines], width, height)
+    minutes = len(demo.slugs) * demo.incident_duration_s // 60
+    head = (
+        f"{count(len(demo.slugs), 'incident')} in {count(minutes, 'minute')}; {format_minutes(demo.elapsed_s)} elapsed"
+    )
+    list_height = max(1, height - 3)
+    first = max(0, min(demo.agenda_cursor - list_height // 2, len(demo.slugs) - list_height))
+    lines = [_line(demo, index) for index in range(first, min(len(demo.slugs), first + list_height))]
+    return fit([(), ((INDENT, ""), (head, "dim")), (), *lines], width, height)
 
 
-def clock(seconds: int) -> str:
+def format_minutes(seconds: int) -> str:
+    """Format a duration as minutes and seconds: "4:05"."""
     return f"{seconds // 60}:{seconds % 60:02}"
 
 
-def _line(demo: DemoState, place: int) -> Row:
-    headline = demo.headlines[place] if place < len(demo.headlines) else demo.stops[place]
+def _line(demo: DemoState, index: int) -> Row:
+    """Render one entry: its start time and the first sentence of its headline."""
+    headline = demo.headlines[index] if index < len(demo.headlines) else demo.slugs[index]
     first, dot, _ = headline.partition(". ")
-    selected = place == demo.chosen
-    now = "now" if place == demo.at else clock(place * demo.each_s)
-    style = "title" if selected else "text" if place >= demo.at else "dim"
+    selected = index == demo.agenda_cursor
+    start_time = "now" if index == demo.index else format_minutes(index * demo.incident_duration_s)
+    style = "title" if selected else "text" if index >= demo.index else "dim"
     return (
-        (" ▸ " if selected else LEAD, "accent"),
-        (f"{now:>5}   ", "good" if place == demo.at else "dim"),
+        (" ▸ " if selected else INDENT, "accent"),
+        (f"{start_time:>5}   ", "good" if index == demo.index else "dim"),
         (first + dot.strip(), style),
     )

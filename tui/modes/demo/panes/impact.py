@@ -1,7 +1,8 @@
-"""The large impact number of each run in the demo.
+"""The customer impact of a run as one large number in the demo, such as "10 customers charged twice".
 
-If the spec has a [demo] section, its counter is shown throughout. Otherwise the number is a counter with a `bad`
-condition, or the count of rows that meet one, until the verdict replaces it with the violation count.
+If the incident spec has a [demo] section, the number is that section's counter. Otherwise it is the first counter that
+has a `bad` condition, or the number of table rows with a bad value, until the verdict replaces it with the violation
+count.
 
 The number is never red before the verdict, because a run can count effects of the fault and still pass.
 """
@@ -17,23 +18,23 @@ from scenarios.card.demo import LargeNumber
 from scenarios.watch.demo import headline_number
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.demo.panes.numerals import large
+from tui.modes.demo.panes.numerals import render_digits
 from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES, run_state_text
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 
 _WHOLE_NUMBER = re.compile(r"(?P<number>\d+)(?: (?=%))?(?P<unit>%?)\Z")
-_TIME_OF_RUN = re.compile(r"\d{4}(\d\d)(\d\d)-(\d\d)(\d\d)\d\d\.")
+_RUN_TIMESTAMP = re.compile(r"\d{4}(\d\d)(\d\d)-(\d\d)(\d\d)\d\d\.")
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _OPPOSITE_OF_TEST = {">": "at most", ">=": "below", "<": "at least", "<=": "above", "!=": "expected", "==": "not"}
-LINES = 7  # heading, five lines of digits, caption
+IMPACT_LINES = 7  # heading, five lines of digits, caption
 
 
 class Impact(msgspec.Struct, frozen=True):
-    """An impact number with its caption (`of`) and style."""
+    """An impact number with its caption and style."""
 
     number: int
-    of: str
+    caption: str
     style: str
 
 
@@ -72,6 +73,7 @@ def describe_allowed_values(bad: str) -> str:
 
 
 def _impact_from_rows(run: RunView) -> Impact | None:
+    """Count the table rows that have a bad value, or return None if no column has a condition."""
     tested = [i for i, column in enumerate(run.view.column) if (column.bad or column.same_as) and not column.strip]
     if not (tested and run.rows):
         return None
@@ -81,14 +83,14 @@ def _impact_from_rows(run: RunView) -> Impact | None:
 
 def recording_label(run_dir: str) -> str:
     """Return a label such as "recorded 23 Dec 09:12" from the timestamp in a run directory's name."""
-    match = _TIME_OF_RUN.match(PurePath(run_dir).name)
+    match = _RUN_TIMESTAMP.match(PurePath(run_dir).name)
     if match is None or not 1 <= int(match[1]) <= len(_MONTHS):
         return "recorded"
     return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
 
 
 def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
-    """Render one run's state and impact in exactly `LINES` lines."""
+    """Render one run's state and impact in exactly `IMPACT_LINES` lines."""
     run = view.runs.get(side)
     status, style = run_state_text(view, side)
     if run is not None and run.outcome is not None:
@@ -99,5 +101,5 @@ def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
     impact = impact_of(run, demo_counter) if run is not None else None
     heading: list[Span] = [(f"{NAMES[side]}  ", "heading"), (status, style)]
     if impact is None:
-        return [heading, *([] for _ in range(LINES - 1))]
-    return [heading, *([(line, impact.style)] for line in large(impact.number)), [(impact.of, "text")]]
+        return [heading, *([] for _ in range(IMPACT_LINES - 1))]
+    return [heading, *([(line, impact.style)] for line in render_digits(impact.number)), [(impact.caption, "text")]]

@@ -1,6 +1,6 @@
-"""The demo's simplified timeline: a run's faults and its most relevant processes.
+"""The demo's simplified timeline, with one horizontal lane for each recent fault and each relevant process of a run.
 
-Runs that are shown together share one time scale. Processes beyond about `LANES_MAX` are only counted.
+Runs that are shown together share one time axis. Processes beyond about `LANES_MAX` are only counted.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from scenarios.watch.run_view import FaultSeen, ProcessSeen, RunView
 from tui.modes.incidents.panes.fault_text import fault_as_command, short_fault_name
-from tui.modes.incidents.panes.timeline import Scale, horizon_ns, lane_cells, merge_typed_words
+from tui.modes.incidents.panes.timeline import TimeAxis, lane_cells, merge_typed_words, time_span_ns
 from tui.modes.incidents.process_order import ordered_processes
 from tui.state import Span
 from tui.widgets.drawing.spans import count, duration, width_of
@@ -22,34 +22,34 @@ Lines = list[list[Span]]
 
 def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[Lines]:
     """Render each run in at most `height` lines, double-spaced if there is room."""
-    horizon = horizon_ns(runs)
-    lines_by_run = [_lines_of_run(run, width, height, horizon) for run, width in zip(runs, widths, strict=True)]
+    span_ns = time_span_ns(runs)
+    lines_by_run = [_lines_of_run(run, width, height, span_ns) for run, width in zip(runs, widths, strict=True)]
     if all(2 * len(lines) <= height + 1 for lines in lines_by_run):
         return [[part for line in lines for part in (line, [])] for lines in lines_by_run]
     return lines_by_run
 
 
-def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
-    scale = Scale(run, width - LABEL_CELLS, horizon)
+def _lines_of_run(run: RunView, width: int, height: int, span_ns: int) -> Lines:
+    axis = TimeAxis(run, width - LABEL_CELLS, span_ns)
     faults_by_label: dict[str, list[FaultSeen]] = {}
     for fault in merge_typed_words(run.faults):
         faults_by_label.setdefault(fault_as_command(run, fault), []).append(fault)
-    lines = [_fault_lane(label, faults, scale) for label, faults in [*faults_by_label.items()][-FAULTS_MAX:]]
-    readers = (
+    lines = [_fault_lane(label, faults, axis) for label, faults in [*faults_by_label.items()][-FAULTS_MAX:]]
+    dumpers = (
         {member.name for member in run.opened.processes if member.app.endswith("dump")}
         if run.opened is not None
         else set()
     )
     # Omit proxies, which only carry faults, and processes that only dump the final state.
-    ordered = [process for process in ordered_processes(run) if not process.between and process.name not in readers]
-    room = min(LANES_MAX + 1, height - len(lines))
-    shown = room if len(ordered) <= room else max(0, room - 1)
-    chosen = sorted(ordered, key=lambda process: _rank(run, process))[:shown]
+    ordered = [process for process in ordered_processes(run) if not process.between and process.name not in dumpers]
+    max_lanes = min(LANES_MAX + 1, height - len(lines))
+    shown = max_lanes if len(ordered) <= max_lanes else max(0, max_lanes - 1)
+    kept = sorted(ordered, key=lambda process: _rank(run, process))[:shown]
     lines += [
-        [*_label(process.name, "title"), *lane_cells(run, process, scale)] for process in ordered if process in chosen
+        [*_label(process.name, "title"), *lane_cells(run, process, axis)] for process in ordered if process in kept
     ]
-    if len(chosen) < len(ordered):
-        lines.append([(f"and {count(len(ordered) - len(chosen), 'more process', 'more processes')}", "dim")])
+    if len(kept) < len(ordered):
+        lines.append([(f"and {count(len(ordered) - len(kept), 'more process', 'more processes')}", "dim")])
     return lines[: max(0, height)]
 
 
@@ -64,22 +64,26 @@ def _rank(run: RunView, process: ProcessSeen) -> int:
 
 
 def _label(text: str, style: str) -> list[Span]:
-    room = LABEL_CELLS - 1
-    return [((text if len(text) <= room else f"{text[: room - 1]}…").ljust(LABEL_CELLS), style)]
+    max_width = LABEL_CELLS - 1
+    return [((text if len(text) <= max_width else f"{text[: max_width - 1]}…").ljust(LABEL_CELLS), style)]
 
 
-def _fault_lane(label: str, group: Sequence[FaultSeen], scale: Scale) -> list[Span]:
+def _fault_lane(label: str, group: Sequence[FaultSeen], axis: TimeAxis) -> list[Span]:
     """Render faults with the same label on one line, followed by the longest duration if it fits."""
     kind = group[0].do
     spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(kind), "warn")
-    cells = [" "] * scale.cells
+    cells = [" "] * axis.cells
     for fault in group:
-        begin = scale.place(fault.landed_ns)
-        end = scale.place(fault.ended_ns or scale.now_ns)
+        begin = axis.cell_at(fault.landed_ns)
+        end = axis.cell_at(fault.ended_ns or axis.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     spans.append(("".join(cells).rstrip(), "warn"))
     longest_ns = (
         max(fault.ended_ns - fault.landed_ns for fault in group) if all(fault.ended_ns for fault in group) else 0
     )
-    lasted = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
-    return [*spans, (lasted, "dim")] if lasted and width_of(spans) + len(lasted) <= LABEL_CELLS + scale.cells else spans
+    duration_text = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
+    return (
+        [*spans, (duration_text, "dim")]
+        if duration_text and width_of(spans) + len(duration_text) <= LABEL_CELLS + axis.cells
+        else spans
+    )

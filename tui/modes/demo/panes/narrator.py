@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
 from scenarios.watch.demo import current_caption
-from tui.modes.demo.panes.steps import after_broken, visible_view
+from tui.modes.demo.panes.steps import describe_queued_start, visible_view
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.narrator import Sentence, describe_progress
 from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
@@ -28,7 +28,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _sentence(view: IncidentView, ui: UiState) -> Sentence:
     demo = ui.of(DemoState)
-    if not demo.stops or demo.chosen >= 0 or view.card is None or view.card.slug != demo.slug:
+    if not demo.slugs or demo.agenda_cursor >= 0 or view.card is None or view.card.slug != demo.slug:
         return "", ""
     match demo.step:
         case "question":
@@ -49,20 +49,21 @@ def _sentence(view: IncidentView, ui: UiState) -> Sentence:
 def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     """Describe one run: the spec's caption if one applies, else its progress or its verdict."""
     run = view.runs.get(side)
-    if side in view.waiting:
+    if side in view.queued_sides:
         return (
-            f"The run starts {after_broken(view)}: this incident is too timing-sensitive to run both variants at once.",
+            f"The run starts {describe_queued_start(view)}: "
+            "this incident is too timing-sensitive to run both variants at once.",
             "dim",
         )
     if run is None:
         return "The run is starting.", "dim"
-    scripted = (
-        current_caption(run, view.card.demo, view.card.rule)
+    caption = (
+        current_caption(run, view.card.demo, view.card.violation_rule)
         if view.card is not None and view.card.demo is not None
         else ""
     )
-    if scripted and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
-        return scripted, "title"
+    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
+        return caption, "title"
     if not run.over:
         no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
         return (
@@ -82,6 +83,7 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
 
 
 def _sentence_of_lesson(view: IncidentView) -> Sentence:
+    """Compare the two results, or else report the run that is unfinished or inconclusive."""
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
         same = "faults" if view.runs["broken"].faults else "load"
         violations = count(view.pair[0].violations.count, "violation")

@@ -18,10 +18,10 @@ _DIGITS = {
 }
 
 
-def large(number: int) -> list[str]:
+def render_digits(number: int) -> list[str]:
     """Render a number as `HEIGHT` lines of equal length."""
     shapes = [_DIGITS[digit] for digit in str(number)]
     return [
-        "  ".join("".join("██" if place == "#" else "  " for place in shape[line]) for shape in shapes)
+        "  ".join("".join("██" if pixel == "#" else "  " for pixel in shape[line]) for shape in shapes)
         for line in range(HEIGHT)
     ]

@@ -1,4 +1,4 @@
-"""The demo's step indicator (row 2), and the status row that previews the next step for the presenter."""
+"""The demo's step indicator below the title, and the status row that tells the presenter which step comes next."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
-NAMES = {
+STEP_LABELS = {
     "question": "question",
     "broken": "broken run",
     "remedies": "fixes",
@@ -31,9 +31,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the steps with the current one highlighted, and the recording date if there is one."""
     state = ui.of(DemoState)
     view = visible_view(view, ui)
-    current_step = state.step if state.stops else ""
+    current_step = state.step if state.slugs else ""
     steps: list[Span] = [
-        (f"{NAMES[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
+        (f"{STEP_LABELS[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
     ]
     recording = "" if current_step == DemoState.STEPS[0] else _date_if_recorded(view)
     if MARGIN + width_of(steps) + len(recording) >= width:  # the recording label takes priority
@@ -44,7 +44,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def visible_view(view: IncidentView, ui: UiState) -> IncidentView:
     """Return the view without its runs while they are being stopped, so that their aborted results stay hidden."""
-    return replace(view, runs={}) if ui.of(DemoState).clears else view
+    return replace(view, runs={}) if ui.of(DemoState).discarding_runs else view
 
 
 def _date_if_recorded(view: IncidentView) -> str:
@@ -59,19 +59,19 @@ def _date_if_recorded(view: IncidentView) -> str:
     )
 
 
-def next_row(view: IncidentView, ui: UiState) -> Row:
+def presenter_status_row(view: IncidentView, ui: UiState) -> Row:
     """Render the status row: what `n` shows next, and whether it is ready."""
     view = visible_view(view, ui)
     demo = ui.of(DemoState)
-    if not demo.stops:
+    if not demo.slugs:
         return ()
-    if demo.leaving:
+    if demo.quit_pending:
         return ((" press q again to quit, or any other key to stay", "warn"),)
-    if demo.chosen >= 0:
+    if demo.agenda_cursor >= 0:
         return ((" ↑ ↓ select an incident, enter opens it; any other key closes the list", "dim"),)
-    if demo.stands:
+    if demo.frozen:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
-    if demo.step == DemoState.STEPS[-1] and demo.at + 1 == len(demo.stops):
+    if demo.step == DemoState.STEPS[-1] and demo.index + 1 == len(demo.slugs):
         return ((" this is the last incident: press q to quit", "dim"),)
     return ((f" next: {_NEXT_STEP_TEXTS[demo.step]}", "dim"), _readiness(view, demo))
 
@@ -79,7 +79,7 @@ def next_row(view: IncidentView, ui: UiState) -> Row:
 def _readiness(view: IncidentView, demo: DemoState) -> Span:
     """Describe the current run's progress, or whether the next step's run is ready to start."""
     if demo.step in SIDES:
-        return _end_of_present_run(view, demo.step)
+        return _current_run_progress(view, demo.step)
     next_side = next(
         (side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), ""
     )
@@ -88,12 +88,12 @@ def _readiness(view: IncidentView, demo: DemoState) -> Span:
         return "", ""
     if run is not None and run.phase == "waiting":
         return " · ready", "good"
-    if not (next_side in view.waiting and view.going):
+    if not (next_side in view.queued_sides and view.going):
         return " · starting", "warn"
-    return f" · {after_broken(view, brief=True)}", "warn"
+    return f" · {describe_queued_start(view, brief=True)}", "warn"
 
 
-def _end_of_present_run(view: IncidentView, side: str) -> Span:
+def _current_run_progress(view: IncidentView, side: str) -> Span:
     """Describe whether the displayed run has finished."""
     run = view.runs.get(side)
     if run is None or not run.went_ns:
@@ -102,15 +102,15 @@ def _end_of_present_run(view: IncidentView, side: str) -> Span:
         return " · this run has finished", "good"
     if run.phase == "ending":
         return " · checking this run's records", "warn"
-    left_s = view.left_s(side) if side in view.going else 0
-    return f" · this run is in progress{f', about {left_s:.0f} s left' if left_s >= 1 else ''}", "warn"
+    remaining_s = view.remaining_s(side) if side in view.going else 0
+    return f" · this run is in progress{f', about {remaining_s:.0f} s left' if remaining_s >= 1 else ''}", "warn"
 
 
-def after_broken(view: IncidentView, *, brief: bool = False) -> str:
+def describe_queued_start(view: IncidentView, *, brief: bool = False) -> str:
     """Describe when a run that is queued behind the broken run will start."""
-    if (broken := view.runs.get("broken")) is not None and broken.over and "broken" not in view.waiting:
+    if (broken := view.runs.get("broken")) is not None and broken.over and "broken" not in view.queued_sides:
         return "in a moment" if brief else "in a moment, after the broken run's servers stop"
-    left_s = view.left_s("broken")
-    if left_s < 1:
+    remaining_s = view.remaining_s("broken")
+    if remaining_s < 1:
         return "after the broken run"
-    return f"in about {left_s:.0f} s{'' if brief else ', after the broken run'}"
+    return f"in about {remaining_s:.0f} s{'' if brief else ', after the broken run'}"

@@ -10,23 +10,26 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
-SOON_S = 30
+WARN_BELOW_S = 30
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     demo = ui.of(DemoState)
-    if not demo.stops:
+    if not demo.slugs:
         return []
     left: list[Span] = [
         (" ╱╱ ", "accent"),
         ("faultline", "title"),
         (" │ ", "faint"),
-        (f"{demo.at + 1} of {len(demo.stops)}", "title"),
+        (f"{demo.index + 1} of {len(demo.slugs)}", "title"),
     ]
-    minutes, seconds = divmod(abs(demo.left_s), 60)
-    is_overrun = demo.left_s < 0
+    minutes, seconds = divmod(abs(demo.remaining_s), 60)
+    is_overrun = demo.remaining_s < 0
     right: list[Span] = [
-        (f"{minutes}:{seconds:02} {'over' if is_overrun else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")
+        (
+            f"{minutes}:{seconds:02} {'over' if is_overrun else 'left'} ",
+            "warn" if demo.remaining_s <= WARN_BELOW_S else "dim",
+        )
     ]
     is_revealed = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")
     if is_revealed and view.card is not None and view.card.slug == demo.slug:

@@ -20,8 +20,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.listed:
         return fit([[(" loading incidents", "dim")]], width, height)
     lines, selected_line = _lines(view, ui, width)
-    room = max(0, height - 1)
-    shown = window_around(len(lines), selected_line, room)
+    list_height = max(0, height - 1)
+    shown = window_around(len(lines), selected_line, list_height)
     return fit([_heading(width), *(lines[i] for i in shown)], width, height, ascii=ui.ascii)
 
 
@@ -38,44 +38,44 @@ def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]
     lines: list[list[Span]] = []
     family = ""
     selected_line = 0
-    running_view = view.running
-    for listed in view.listed:
-        if listed.family != family:
-            family = listed.family
+    running_view = view.running_view
+    for entry in view.listed:
+        if entry.family != family:
+            family = entry.family
             lines.append([(f" {family}", "heading")])
-        chosen = listed.slug == ui.of(IncidentState).slug
-        if chosen:
+        is_selected = entry.slug == ui.of(IncidentState).slug
+        if is_selected:
             selected_line = len(lines)
-        running = _state_by_side(running_view) if running_view is not None and running_view.slug == listed.slug else {}
-        lines.append(_line(listed, width, running, chosen=chosen))
+        running = _state_by_side(running_view) if running_view is not None and running_view.slug == entry.slug else {}
+        lines.append(_line(entry, width, running, is_selected=is_selected))
     return lines, selected_line
 
 
 def _state_by_side(running_view: IncidentView) -> dict[str, str]:
-    asking = {side for side, run in running_view.runs.items() if run.asks}
+    awaiting_input = {side for side, run in running_view.runs.items() if run.asks}
     return {
-        side: "needs input" if side in asking else "running" if side in running_view.going else "queued"
-        for side in (*running_view.going, *running_view.waiting)
+        side: "needs input" if side in awaiting_input else "running" if side in running_view.going else "queued"
+        for side in (*running_view.going, *running_view.queued_sides)
     }
 
 
-def _line(listed: CatalogEntry, width: int, running: dict[str, str], *, chosen: bool) -> list[Span]:
-    highlight = "+cursor" if chosen else ""
-    mark = ("▸", "cursor") if chosen else ("▶", "accent") if running else (" ", "")
-    spans: list[Span] = [mark, (f"{listed.n:02} ", f"axis{highlight}")]
-    spans.append((listed.slug, f"{'title' if listed.built else 'dim'}{highlight}"))
+def _line(entry: CatalogEntry, width: int, running: dict[str, str], *, is_selected: bool) -> list[Span]:
+    highlight = "+cursor" if is_selected else ""
+    mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running else (" ", "")
+    spans: list[Span] = [mark, (f"{entry.number:02} ", f"axis{highlight}")]
+    spans.append((entry.slug, f"{'title' if entry.implemented else 'dim'}{highlight}"))
     if width < NAME_CELLS + 2 * VERDICT_CELLS:
         return spans
-    if not listed.built:
+    if not entry.implemented:
         pad(spans, NAME_CELLS)
-        return [*spans, ("invalid spec", "bad") if listed.wrong else ("not implemented", "faint")]
+        return [*spans, ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")]
     for i, side in enumerate(SIDES):
         pad(spans, NAME_CELLS + i * VERDICT_CELLS)
         if side in running:
             spans.append((running[side], "accent"))
             continue
-        verdict = listed.last.get(side, "")
+        verdict = entry.last.get(side, "")
         spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
-        if side in listed.errors and verdict != "ERROR":
+        if side in entry.errors and verdict != "ERROR":
             spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
     return spans

@@ -1,8 +1,11 @@
-"""A grid with one large colored cell per row, for showing many nodes converge.
+"""A run diagram that draws each node as one large colored cell, to show dozens of nodes converging.
+
+An incident selects this diagram with `cells = true` in the [view] section of its spec. Each row of the run's table
+becomes a cell, colored by the row's first column. `all_runs` holds the broken and fixed runs that are displayed.
 
 Invariants:
 - Color is never the only signal: each cell has a name and a glyph or value.
-- All cells have the largest size at which all fit. They are ordered by name, identically on both sides.
+- All cells have the largest size at which all fit. They are ordered by name, identically in both runs.
 - The cell of a paused or dead process shows only that state.
 """
 
@@ -14,68 +17,73 @@ import msgspec
 
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.run_status import process_glyph, state_of
+from tui.modes.incidents.panes.run_status import display_state, process_glyph
 from tui.modes.incidents.panes.values import glyph_and_style
 from tui.state import Span, UiState
 
 FILLED = "+caret"  # style modifier: use the color as the background
-WIDEST = 12
-ROOMY = 7  # text width from which a cell gets a leading space
+CELL_WIDTH_MAX = 12
+PADDED_WIDTH_MIN = 7  # a cell at least this wide starts with a space
 # Pairs of cell height and minimum width. In a three-line cell, the last line is the gap.
-SHAPES = ((3, 9), (2, 7), (1, 0))
+CELL_SIZES = ((3, 9), (2, 7), (1, 0))
 
 
 class Layout(msgspec.Struct, frozen=True):
     """The number of cells per line, and the size of a cell including its gaps."""
 
-    across: int  # cells per line
-    wide: int  # cell width
-    tall: int  # cell height
+    cells_per_line: int
+    cell_width: int
+    cell_height: int
 
 
-def layout(names: Sequence[str], width: int, room: int) -> Layout | None:
+def layout(names: Sequence[str], width: int, height: int) -> Layout | None:
     """Return the largest layout that fits below a title line, or None if a name and glyph per cell do not fit."""
     min_width = max(map(len, names), default=0) + 2
-    for tall, from_wide in SHAPES:
-        for wide in range(WIDEST, max(min_width, from_wide) - 1, -1):
-            across = (width - 1) // wide
-            if across and (line_count := -(-len(names) // across)) * tall <= room - 1:
-                return Layout(-(-len(names) // line_count), wide, tall) if line_count else None
+    for cell_height, size_min_width in CELL_SIZES:
+        for cell_width in range(CELL_WIDTH_MAX, max(min_width, size_min_width) - 1, -1):
+            cells_per_line = (width - 1) // cell_width
+            if cells_per_line and (line_count := -(-len(names) // cells_per_line)) * cell_height <= height - 1:
+                return Layout(-(-len(names) // line_count), cell_width, cell_height) if line_count else None
     return None
 
 
-def names_of(both: Sequence[RunView]) -> list[str]:
-    return sorted({name for side_run in both for name in side_run.rows}, key=lambda name: (len(name), name))
+def row_names_of(all_runs: Sequence[RunView]) -> list[str]:
+    """Return the row names of all runs, with shorter names first so that n2 precedes n10."""
+    return sorted({name for side_run in all_runs for name in side_run.rows}, key=lambda name: (len(name), name))
 
 
-def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Render the title and the grid, aligned across the runs in `both`. `layout` must not be None."""
-    names = names_of(both)
-    plan = layout(names, width, room)
-    assert plan is not None
+def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+    """Render the title and the grid, aligned across `all_runs`. The caller must check that `layout` finds a fit."""
+    names = row_names_of(all_runs)
+    grid = layout(names, width, height)
+    assert grid is not None
     correct = sum(glyph_and_style(run, name, 0)[1] == "good" for name in names)
     lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _correct_count(correct, len(names))]]
-    for at in range(0, len(names), plan.across):
-        block: list[list[Span]] = [[(" ", "")] for _ in range(plan.tall)]
-        for name in names[at : at + plan.across]:
-            text, style = _cell(run, name, ui, plan.wide - 1)
-            for number, line in enumerate(block):
-                gap = number == 2
-                line += [((text if not number else "").ljust(plan.wide - 1), "" if gap else style), (" ", "")]
+    for start in range(0, len(names), grid.cells_per_line):
+        block: list[list[Span]] = [[(" ", "")] for _ in range(grid.cell_height)]
+        for name in names[start : start + grid.cells_per_line]:
+            text, style = _cell(run, name, ui, grid.cell_width - 1)
+            for line_index, line in enumerate(block):
+                is_gap = line_index == 2
+                line += [
+                    ((text if not line_index else "").ljust(grid.cell_width - 1), "" if is_gap else style),
+                    (" ", ""),
+                ]
         lines += block
     return lines
 
 
-def _correct_count(correct: int, number: int) -> Span:
+def _correct_count(correct: int, total: int) -> Span:
     """Count the correct rows. Use the check mark and its color only if all are correct."""
-    return (f"{number} of {number} ✓", "good") if correct == number else (f"{correct} of {number}", "title")
+    return (f"{total} of {total} ✓", "good") if correct == total else (f"{correct} of {total}", "title")
 
 
 def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
+    """Return the text and style of one node's cell."""
     process = run.processes.get(name)
-    if process is not None and state_of(process, run) in ("gone", "paused"):
-        shape, like = process_glyph(process, run, ascii=ui.ascii)
-        return _cell_text(name, shape, width), like
+    if process is not None and display_state(process, run) in ("down", "paused"):
+        shape, process_style = process_glyph(process, run, ascii=ui.ascii)
+        return _cell_text(name, shape, width), process_style
     glyph, style = glyph_and_style(run, name, 0)
     cell = run.rows.get(name, {}).get(0)
     value = format_cell(cell.value) if cell is not None else ""
@@ -88,4 +96,4 @@ def _cell_text(name: str, value: str, width: int, glyph: str = "") -> str:
     """Label a cell with its value if it fits, or else its glyph. An unspaced digit would look like part of the name."""
     short = glyph or value
     label = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")
-    return f" {label}" if width >= ROOMY else label
+    return f" {label}" if width >= PADDED_WIDTH_MIN else label

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.incidents.view import IncidentView, Toggle
+from tui.modes.incidents.view import IncidentView, SettingInfo
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrapped
 
@@ -22,30 +22,30 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _lines(view: IncidentView, width: int) -> list[Row]:
-    card = view.card
-    assert card is not None
-    lines: list[Row] = wrapped(card.title, width - 1, "title", f" {card.n:02} ", "title")
-    if not card.built:
-        problem = f"invalid spec: {card.wrong}" if card.wrong else "not implemented (report only)"
-        lines += wrapped(problem, width - 2, "bad" if card.wrong else "warn", " ")
-    for key, heading, texts in card.parts:
+    incident = view.card
+    assert incident is not None
+    lines: list[Row] = wrapped(incident.title, width - 1, "title", f" {incident.number:02} ", "title")
+    if not incident.implemented:
+        problem = f"invalid spec: {incident.spec_error}" if incident.spec_error else "not implemented (report only)"
+        lines += wrapped(problem, width - 2, "bad" if incident.spec_error else "warn", " ")
+    for key, heading, texts in incident.sections:
         lines += [(), ((f" {heading}", "heading"),)]
         for text in texts:
             lines += wrapped(text, width - 2, "", "  ", lines_max=LINES_MAX)
-        if key == "canonical" and card.toggles:
+        if key == "canonical" and incident.settings:
             lines += [(), ((" SETTINGS  broken → fixed", "heading"),)]
-            lines += [row for toggle in card.toggles for row in _setting_rows(toggle, width)]
+            lines += [row for setting in incident.settings for row in _setting_rows(setting, width)]
     return lines
 
 
-def _setting_rows(toggle: Toggle, width: int) -> list[Row]:
-    differs = toggle.broken != toggle.canonical
+def _setting_rows(setting: SettingInfo, width: int) -> list[Row]:
+    differs = setting.broken != setting.fixed
     values = (
-        f"{toggle.broken} → {toggle.canonical}" if differs else f"{toggle.broken} (values: {', '.join(toggle.values)})"
+        f"{setting.broken} → {setting.fixed}" if differs else f"{setting.broken} (values: {', '.join(setting.values)})"
     )
-    hot = "  live" if toggle.hot else ""
-    head: Row = ((f"  {toggle.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (hot, "warn"))
-    description = wrapped(toggle.help, width - 2, "dim", "    ", lines_max=LINES_MAX)
+    live_note = "  live" if setting.live else ""
+    head: Row = ((f"  {setting.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (live_note, "warn"))
+    description = wrapped(setting.help, width - 2, "dim", "    ", lines_max=LINES_MAX)
     if width_of(head) <= width:
         return [head, *description]
     name, (_, style), live = head

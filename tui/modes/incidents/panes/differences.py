@@ -15,16 +15,16 @@ from msgspec.structs import replace
 
 from scenarios.watch.differences import Change, Differences, Value
 from tui.modes.incidents.panes import final_texts
-from tui.modes.incidents.view import IncidentCard, IncidentView
+from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, listed, pad, width_of, wrapped
 
-_SIGNS = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
+_MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
 _NAMES_MAX = 30
 _NAMES_LISTED_MAX = 3
 _GAP = 2
-_LABEL = 14  # width of the label column
-_READABLE = 118  # preferred maximum width of prose, including its label
+_LABEL_WIDTH = 14  # width of the label column
+_PROSE_WIDTH_MAX = 118  # preferred maximum width of prose, including its label
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -32,20 +32,20 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     comparison = view.differences
     if comparison is None:
         return []
-    parts = _parts(view, comparison, width, prose_width=min(width, _READABLE))
+    parts = _parts(view, comparison, width, prose_width=min(width, _PROSE_WIDTH_MAX))
     if sum(map(len, parts)) > height:
         parts = _parts(view, comparison, width)
     above, table, below = _drop_blank_lines(parts, height, blank_min=1)
     if len(above) + len(table) + len(below) > height:
         above, table, below = _drop_blank_lines(_parts(view, comparison, width, explained=False), height)
-    room = max(2, height - len(above) - len(below))
-    if len(table) > room:
-        hidden = len(table) - room + 1
-        table = [*table[: room - 1], [(f"  … {hidden} more", "dim")]]
+    table_height = max(2, height - len(above) - len(below))
+    if len(table) > table_height:
+        hidden = len(table) - table_height + 1
+        table = [*table[: table_height - 1], [(f"  … {hidden} more", "dim")]]
     return fit([*above, *table, *below], width, height, ascii=ui.ascii)
 
 
-def lines_wanted(view: IncidentView, width: int) -> int:
+def preferred_height(view: IncidentView, width: int) -> int:
     """Return the height that the full comparison needs."""
     return sum(map(len, _parts(view, view.differences, width))) if view.differences is not None else 0
 
@@ -53,7 +53,7 @@ def lines_wanted(view: IncidentView, width: int) -> int:
 def _drop_blank_lines(
     parts: tuple[list[list[Span]], ...], height: int, blank_min: int = 0
 ) -> tuple[list[list[Span]], ...]:
-    """Remove blank lines until the parts fit. The one above the lesson is removed last."""
+    """Remove blank lines until the parts fit, but keep `blank_min` of them in the part below the table."""
     above, table, below = (list(part) for part in parts)
     for part in (above, below):
         while part.count([]) > (blank_min if part is below else 0) and len(above) + len(table) + len(below) > height:
@@ -64,13 +64,16 @@ def _drop_blank_lines(
 def _parts(
     view: IncidentView, comparison: Differences, width: int, *, explained: bool = True, prose_width: int = 0
 ) -> tuple[list[list[Span]], ...]:
-    """Return the root cause, the table, and the totals with the lesson. `prose_width` is the wrap width of prose."""
+    """Return the lines above the table (root cause), the table, and the lines below it (totals, fix and lesson).
+
+    `explained` adds the description of each setting of the fix. Prose wraps at `prose_width`, or else at `width`.
+    """
     prose_width = prose_width or width
-    card = view.card if view.card is not None else IncidentCard("", 0, "", built=True, parts=())
-    root_cause = _labelled("root cause", card.mistake if _is_as_reported(view) else "", prose_width)
-    table = table_of(comparison, width)
-    help_by_setting = {toggle.name: toggle.help for toggle in card.toggles} if explained else {}
-    lesson = _labelled("lesson", card.lesson, prose_width)
+    incident = view.card if view.card is not None else IncidentDetails("", 0, "", implemented=True, sections=())
+    root_cause = _labelled("root cause", incident.root_cause if _reproduced_incident(view) else "", prose_width)
+    table = render_table(comparison, width)
+    help_by_setting = {setting.name: setting.help for setting in incident.settings} if explained else {}
+    lesson = _labelled("lesson", incident.lesson, prose_width)
     above = [*root_cause, *([[]] if root_cause and table else [])]
     below = [
         *([[]] if table or root_cause else []),
@@ -81,7 +84,7 @@ def _parts(
     return above, table, below
 
 
-def _is_as_reported(view: IncidentView) -> bool:
+def _reproduced_incident(view: IncidentView) -> bool:
     """Return whether the pair reproduced the spec's incident. Manual faults may have had another root cause."""
     return (
         view.pair is not None
@@ -90,30 +93,33 @@ def _is_as_reported(view: IncidentView) -> bool:
     )
 
 
-def lines_of(comparison: Differences, width: int) -> list[str]:
+def render_plain_text(comparison: Differences, width: int) -> list[str]:
     """Render the table and the totals as plain text, for the command line."""
     return [
         "".join(text for text, _ in line).rstrip()
-        for line in [*table_of(comparison, width), *_totals(comparison, width)]
+        for line in [*render_table(comparison, width), *_totals(comparison, width)]
     ]
 
 
-def table_of(comparison: Differences, width: int) -> list[list[Span]]:
-    """Render the decisive rows or the editors' final texts. Return nothing if only totals differ."""
+def render_table(comparison: Differences, width: int) -> list[list[Span]]:
+    """Render the rows that differ between the runs, or the final texts of a collaborative editing incident.
+
+    Return no lines if only the totals differ.
+    """
     if not comparison.rows:
-        return final_texts.rows_of(comparison.texts, width, _LABEL) if comparison.texts is not None else []
+        return final_texts.render_rows(comparison.texts, width, _LABEL_WIDTH) if comparison.texts is not None else []
     names = [_joined_names(row.names) for row in comparison.rows]
-    at = [2 + max(len(comparison.title), *map(len, names)) + _GAP]
+    offsets = [2 + max(len(comparison.title), *map(len, names)) + _GAP]
     fitting = 0
     for i, title in enumerate(comparison.columns):
         widest = max(len(title), *(width_of(_value_before_after(row.changes[i])) for row in comparison.rows))
-        if at[-1] + widest > width and fitting:
+        if offsets[-1] + widest > width and fitting:
             break
-        at.append(at[-1] + widest + _GAP)
+        offsets.append(offsets[-1] + widest + _GAP)
         fitting += 1
     heading: list[Span] = [(f"  {comparison.title}", "axis")]
     for i, title in enumerate(comparison.columns[:fitting]):
-        pad(heading, at[i])
+        pad(heading, offsets[i])
         heading.append((title.rstrip(":"), "axis"))
     if fitting < len(comparison.columns):
         heading.append((f"  and {len(comparison.columns) - fitting} more", "dim"))
@@ -121,15 +127,16 @@ def table_of(comparison: Differences, width: int) -> list[list[Span]]:
     for name, row in zip(names, comparison.rows, strict=True):
         line: list[Span] = [(f"  {name}", "")]
         for i, change in enumerate(row.changes[:fitting]):
-            pad(line, at[i])
+            pad(line, offsets[i])
             line += _value_before_after(change)
         lines.append(line)
     return lines
 
 
 def _joined_names(names: tuple[str, ...]) -> str:
-    if len(names) <= _NAMES_LISTED_MAX and len(whole := listed(names)) <= _NAMES_MAX:
-        return whole
+    """List a few short names in full, or else name the first and count the others."""
+    if len(names) <= _NAMES_LISTED_MAX and len(all_names := listed(names)) <= _NAMES_MAX:
+        return all_names
     first = names[0] if len(names[0]) <= _NAMES_MAX else "…" + names[0][1 - _NAMES_MAX :]
     return f"{first} and {len(names) - 1} more" if len(names) > 1 else first
 
@@ -146,8 +153,8 @@ def _totals(
     settings: dict[str, list[Span]] = {
         name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in comparison.settings.items()
     }
-    differ = comparison.rows or any(change.broken != change.canonical for change in comparison.totals.values())
-    minimal_fix = tuple(name for name in settings if differ and name in comparison.cure)
+    runs_differ = comparison.rows or any(change.broken != change.canonical for change in comparison.totals.values())
+    minimal_fix = tuple(name for name in settings if runs_differ and name in comparison.cure)
     return [
         *_wrapped_list("totals", totals, width),
         *(
@@ -182,24 +189,27 @@ def _describe_fix(
 
 
 def _labelled(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
+    """Wrap `text` beside a label. Return no lines if the text is empty."""
     lines = (
-        ["".join(part for part, _ in row) for row in wrapped(text, width - _LABEL - 1, style, "", lines_max=8)]
+        ["".join(part for part, _ in row) for row in wrapped(text, width - _LABEL_WIDTH - 1, style, "", lines_max=8)]
         if text
         else []
     )
     return [
-        [(f"  {'' if number else label:<{_LABEL - 2}}", "heading"), (line, style)] for number, line in enumerate(lines)
+        [(f"  {'' if number else label:<{_LABEL_WIDTH - 2}}", "heading"), (line, style)]
+        for number, line in enumerate(lines)
     ]
 
 
 def _wrapped_list(title: str, parts: list[list[Span]], width: int) -> list[list[Span]]:
+    """Join `parts` with dots beside a label, breaking lines only between parts."""
     lines: list[list[Span]] = []
-    line: list[Span] = [(f"  {title:<{_LABEL - 2}}", "heading")]
+    line: list[Span] = [(f"  {title:<{_LABEL_WIDTH - 2}}", "heading")]
     for part in parts:
-        if width_of(line) > _LABEL and width_of(line) + 3 + width_of(part) >= width:
+        if width_of(line) > _LABEL_WIDTH and width_of(line) + 3 + width_of(part) >= width:
             lines.append(line)
-            line = [(" " * _LABEL, "")]
-        line += [(" · ", "faint"), *part] if width_of(line) > _LABEL else part
+            line = [(" " * _LABEL_WIDTH, "")]
+        line += [(" · ", "faint"), *part] if width_of(line) > _LABEL_WIDTH else part
     return [*lines, line] if parts else []
 
 
@@ -208,14 +218,15 @@ def _format_numbers(change: Change) -> Change:
 
 
 def _value_before_after(change: Change) -> list[Span]:
+    """Render a value's change from the broken run to the fixed run: "2 ✖ → 1"."""
     caused_by_fault = change.broken.rank == change.canonical.rank == -1  # bad in both runs, so caused by the fault
     return [
-        *_value_with_sign(change.broken, caused_by_fault=caused_by_fault),
+        *_value_with_mark(change.broken, caused_by_fault=caused_by_fault),
         (" → ", "faint"),
-        *_value_with_sign(change.canonical, caused_by_fault=caused_by_fault),
+        *_value_with_mark(change.canonical, caused_by_fault=caused_by_fault),
     ]
 
 
-def _value_with_sign(value: Value, *, caused_by_fault: bool) -> list[Span]:
-    glyph, style = (" ▒", "warn") if caused_by_fault else _SIGNS[value.rank]
+def _value_with_mark(value: Value, *, caused_by_fault: bool) -> list[Span]:
+    glyph, style = (" ▒", "warn") if caused_by_fault else _MARK_BY_RANK[value.rank]
     return [(f"{value.text or '·'}{glyph}", style or ("" if value.text else "faint"))]

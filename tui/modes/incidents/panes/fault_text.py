@@ -44,52 +44,55 @@ PRESENT_TENSE = {
     "reset": ("has its connections reset", "have their connections reset"),
 }
 TERMINATING_FAULTS = ("kill", "term")  # faults that end the process
-SHORT = {"drop_response": "drop", "hold_response": "hold"}
+SHORT_FAULT_NAMES = {"drop_response": "drop", "hold_response": "hold"}
 NAMES_MAX = 3
-LEADER = ".leader"
-TOGETHER_NS = 100_000_000
+LEADER_SUFFIX = ".leader"
+SIMULTANEOUS_NS = 100_000_000  # faults that start within this interval count as simultaneous
 RACK = re.compile(r"\w+\.r(\d+)")
 _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 
 
 class Target(NamedTuple):
-    """The target of a fault. `names`: the isolated nodes, the process or role, or the two ends of the links."""
+    """The target of a fault.
+
+    `names` depends on `kind`: the isolated nodes, the two ends of the affected links, or the process or role.
+    """
 
     kind: Literal["isolated", "all_links", "responses", "between", "one_way", "process"]
     names: tuple[str, ...] = ()
 
 
-def describe_faults(run: RunView, *, position: bool = True, length: bool = True) -> list[str]:
-    """Describe each kind of fault once, in injection order, omitting one that lies within a longer one of its kind.
+def describe_faults(run: RunView, *, with_position: bool = True, with_duration: bool = True) -> list[str]:
+    """Describe each kind of fault once, in injection order. Omit a link fault that a longer identical one covers.
 
-    `position` and `length` select whether the position in the window and the duration are included.
+    `with_position` adds whether the fault started inside the vulnerable window. `with_duration` adds how long it lasts.
     """
     groups: dict[tuple[str, bool, str], list[FaultSeen]] = {}
     for fault in _in_injection_order(run.faults):
         if any(_is_within(fault, other) for other in run.faults):
             continue
-        landed = window_position(run, fault)
-        inside = landed is not None and landed.relation == "inside"
+        placement = window_position(run, fault)
+        inside = placement is not None and placement.relation == "inside"
         groups.setdefault((fault.do, inside, f"{fault.ms / 1_000:g} s" if fault.ms else ""), []).append(fault)
     texts = []
-    for (do, inside, time), faults in groups.items():
-        when = f", {describe_window_position(run, faults[0])}" if inside and position else ""
-        if time and length:
-            when = f"{when}, restarted after {time}" if do in TERMINATING_FAULTS else f" for {time}{when}"
+    for (kind, inside, duration), faults in groups.items():
+        when = f", {describe_window_position(run, faults[0])}" if inside and with_position else ""
+        if duration and with_duration:
+            when = f"{when}, restarted after {duration}" if kind in TERMINATING_FAULTS else f" for {duration}{when}"
         targets = _counted_names([describe_target(run, fault) for fault in faults])
-        texts.append(f"{PAST_TENSE.get(do, do)} {targets}{when}")
+        texts.append(f"{PAST_TENSE.get(kind, kind)} {targets}{when}")
     return texts
 
 
 def _in_injection_order(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
     """Order faults by injection time. Near-simultaneous faults follow spec order, which lists the main one first."""
-    together: list[list[FaultSeen]] = []
+    simultaneous: list[list[FaultSeen]] = []
     for fault in faults:
-        if together and fault.landed_ns - together[-1][0].landed_ns <= TOGETHER_NS:
-            together[-1].append(fault)
+        if simultaneous and fault.landed_ns - simultaneous[-1][0].landed_ns <= SIMULTANEOUS_NS:
+            simultaneous[-1].append(fault)
         else:
-            together.append([fault])
-    return [fault for group in together for fault in sorted(group, key=lambda fault: fault.step)]
+            simultaneous.append([fault])
+    return [fault for group in simultaneous for fault in sorted(group, key=lambda fault: fault.step)]
 
 
 def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
@@ -121,9 +124,9 @@ def fault_as_command(run: RunView, fault: FaultSeen, *, compact: bool = False) -
     return f"{short_fault_name(fault.do)} {affected}"
 
 
-def short_fault_name(do: str) -> str:
-    """Return the display name of a fault kind (`do`, as in the spec), abbreviated if it is long."""
-    return SHORT.get(do, fault_name(do))
+def short_fault_name(kind: str) -> str:
+    """Return the display name of a fault kind (`kind`, as in the spec), abbreviated if it is long."""
+    return SHORT_FAULT_NAMES.get(kind, fault_name(kind))
 
 
 def _compact_names(names: Sequence[str]) -> str:
@@ -132,11 +135,11 @@ def _compact_names(names: Sequence[str]) -> str:
     return f"{','.join(names[: NAMES_MAX - 1])} +{len(names) - NAMES_MAX + 1}"
 
 
-def texts_that_fit(texts: Sequence[str], room: int) -> str:
-    """Join as many texts as fit in `room` cells, and count the rest."""
+def texts_that_fit(texts: Sequence[str], max_width: int) -> str:
+    """Join as many texts as fit in `max_width` cells, and count the rest."""
     for kept in range(len(texts), 0, -1):
         more = f"; and {len(texts) - kept} more" if kept < len(texts) else ""
-        if len(text := "; ".join(texts[:kept]) + more) <= room:
+        if len(text := "; ".join(texts[:kept]) + more) <= max_width:
             return text
     return texts[0] if texts else ""
 
@@ -182,8 +185,8 @@ def _abbreviate_side(names: Sequence[str]) -> str:
     """Abbreviate one side of a link fault to fit a lane label: `db4 db5 db6` becomes "db4–6"."""
     matches = [_NUMBERED_NAME.fullmatch(name) for name in names]
     numbers = [int(match[2]) for match in matches if match is not None]
-    in_a_row = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))
-    if in_a_row and len({match[1] for match in matches if match is not None}) == 1:
+    is_consecutive = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))
+    if is_consecutive and len({match[1] for match in matches if match is not None}) == 1:
         return f"{names[0]}–{numbers[-1]}"
     return ",".join(names) if len(names) <= NAMES_MAX else f"{names[0]} +{len(names) - 1}"
 
@@ -192,8 +195,9 @@ def describe_role(name: str) -> str:
     """Describe a role: `kv.leader` is "the leader of kv", `db.r3` is "rack 3". Process names are unchanged."""
     if rack := RACK.fullmatch(name):
         return f"rack {rack[1]}"
-    return f"the leader of {name.removesuffix(LEADER)}" if name.endswith(LEADER) else name
+    return f"the leader of {name.removesuffix(LEADER_SUFFIX)}" if name.endswith(LEADER_SUFFIX) else name
 
 
 def _counted_names(names: list[str]) -> str:
+    """List names, counting repeated ones: "w1 ×2 and w2"."""
     return listed([f"{name} ×{times}" if times > 1 else name for name, times in Counter(names).items()], NAMES_MAX)

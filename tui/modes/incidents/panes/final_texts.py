@@ -1,7 +1,8 @@
-"""The final texts of collaborative editors in both runs, for the comparison pane.
+"""The comparison pane's excerpts of the final document in a collaborative editing incident.
 
-All excerpts start at the same words, shortly before the broken run's texts diverge. Editors with identical texts share
-a line. Characters that the fixed run's text lacks are shown in reverse video.
+Each editor process has its own copy of the document, and the copies diverge in the broken run. All excerpts start at
+the same words, shortly before the divergence. Editors with identical texts share a line. Characters that the fixed
+run's text lacks are shown in reverse video.
 """
 
 from __future__ import annotations
@@ -15,22 +16,22 @@ from tui.widgets.drawing.spans import ELLIPSIS, listed
 
 GAP = 2
 WORD_MAX = 12  # an excerpt may end inside a longer word
-LEAD = 4  # about 1/LEAD of a line is context before the divergence
+CONTEXT_DIVISOR = 4  # about a quarter of a line shows the text before the divergence
 
 
-def rows_of(final_texts: Texts, width: int, label_cells: int) -> list[list[Span]]:
+def render_rows(final_texts: Texts, width: int, label_cells: int) -> list[list[Span]]:
     """Render what was typed, then the broken run's texts, then the fixed run's."""
     broken = _names_by_text(final_texts.broken)
     fixed = _names_by_text(final_texts.canonical)
     names = [*final_texts.typed, *broken.values(), *fixed.values()]
     name_cells = max(map(len, names), default=0) + GAP
-    room = width - label_cells - name_cells - 1
-    begins = _excerpt_offsets(broken, fixed, room // LEAD)
+    max_width = width - label_cells - name_cells - 1
+    offsets = _excerpt_offsets(broken, fixed, max_width // CONTEXT_DIVISOR)
     reference = next(iter(fixed), "")
     excerpts = {
-        "typed": [(name, _excerpt(text, 0, room)) for name, text in final_texts.typed.items()],
-        "broken": [(name, _excerpt(text, begins[text], room, reference)) for text, name in broken.items()],
-        "fixed": [(name, _excerpt(text, begins[text], room, reference)) for text, name in fixed.items()],
+        "typed": [(name, _excerpt(text, 0, max_width)) for name, text in final_texts.typed.items()],
+        "broken": [(name, _excerpt(text, offsets[text], max_width, reference)) for text, name in broken.items()],
+        "fixed": [(name, _excerpt(text, offsets[text], max_width, reference)) for text, name in fixed.items()],
     }
     return [
         [(f"  {'' if number else label:<{label_cells - 2}}", "heading"), (f"{name:<{name_cells}}", "title"), *excerpt]
@@ -50,22 +51,28 @@ def _names_by_text(texts: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def _excerpt_offsets(broken: Mapping[str, str], fixed: Mapping[str, str], lead: int) -> dict[str, int]:
-    """Map each text to the offset of its excerpt. A text that lacks the common words uses the broken run's offset."""
+def _excerpt_offsets(broken: Mapping[str, str], fixed: Mapping[str, str], context_width: int) -> dict[str, int]:
+    """Map each text to the offset at which its excerpt starts, about `context_width` characters before the divergence.
+
+    A fixed run's excerpt starts at the same words as the broken run's, or at the same offset if it lacks those words.
+    """
     diverging_texts = broken if len(broken) > 1 else {**broken, **fixed}
     first = min(diverging_texts, default="")
     divergence, _ = common_affix_lengths(first, max(diverging_texts, default=""))
-    begin = first.rfind(" ", 0, max(0, divergence - lead)) + 1
+    begin = first.rfind(" ", 0, max(0, divergence - context_width)) + 1
     words = first[begin : first.rfind(" ", begin, divergence) + 1]
-    places = {text: text.find(words) for text in fixed}
-    return {**{text: place if place >= 0 else begin for text, place in places.items()}, **dict.fromkeys(broken, begin)}
+    fixed_offsets = {text: text.find(words) for text in fixed}
+    return {
+        **{text: offset if offset >= 0 else begin for text, offset in fixed_offsets.items()},
+        **dict.fromkeys(broken, begin),
+    }
 
 
-def _excerpt(text: str, begin: int, room: int, reference: str | None = None) -> list[Span]:
+def _excerpt(text: str, begin: int, max_width: int, reference: str | None = None) -> list[Span]:
     """Excerpt `text` from `begin`, highlighting characters that `reference` lacks and marking omissions."""
     before = ELLIPSIS if begin else ""
-    after = ELLIPSIS if begin + room - len(before) < len(text.rstrip()) else ""
-    end = min(len(text), begin + room - len(before) - len(after))
+    after = ELLIPSIS if begin + max_width - len(before) < len(text.rstrip()) else ""
+    end = min(len(text), begin + max_width - len(before) - len(after))
     if after and (blank := text.rfind(" ", max(begin, end - WORD_MAX), end)) > begin:
         end = blank + 1  # do not end in the middle of a word
     different = [False] * len(text) if reference is None else differing_characters(text, [reference])

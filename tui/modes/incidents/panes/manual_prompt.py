@@ -1,7 +1,8 @@
 """The prompt of a frozen manual run: the injection point, the original fault and the keys that respond.
 
-In a manual run the user decides which faults to inject; `run.asks` holds the faults on offer.
-The prompt always has two rows. Each row uses the first of several wordings that fits the width.
+A manual run freezes before each fault that the incident spec plans (the original fault), and the user decides what to
+inject. The planned faults at that point are called offers. The prompt always has two rows, and each row uses the first
+of several wordings that fits the width.
 """
 
 from __future__ import annotations
@@ -40,8 +41,8 @@ LINK_FAULT_WORDS = {
     "drop_response": "drop",
     "hold_response": "delay",
 }
-DONE_MAX = 2
-ON_PROCESSES = ("pause", "kill", "term")
+SUMMARY_FAULTS_MAX = 2  # faults that a summary describes; the rest are counted
+FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # offers for which the prompt also lists the g and x keys
 
 
 def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
@@ -55,23 +56,23 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     why = first.why.removesuffix(".")
     # The reason follows a colon, so it must not contain one.
     reasons = [phrase for phrase in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if phrase]
-    moment = (f"{where}. The run and its clocks are frozen. {question}", f"{where}. {question}")
-    in_short = tuple(f"Original fault: {phrase}. Inject it?" for phrase in reasons)
+    about_injection_point = (f"{where}. The run and its clocks are frozen. {question}", f"{where}. {question}")
+    about_fault = tuple(f"Original fault: {phrase}. Inject it?" for phrase in reasons)
     if not window:
-        questions = (*(f"{where}: {phrase}. {question}" for phrase in reasons), *in_short, *moment)
+        questions = (*(f"{where}: {phrase}. {question}" for phrase in reasons), *about_fault, *about_injection_point)
     else:  # the spec's window already describes this point
-        questions = (*moment, *in_short)
-    setting, late = view.late_fix(run)
-    if late:
+        questions = (*about_injection_point, *about_fault)
+    assignment, limitation = view.late_fix(run)
+    if limitation:
         questions = (
-            f"{setting} is set, but {late}. {question}",
-            f"{setting} is set, but {late}. Inject a fault?",
+            f"{assignment} is set, but {limitation}. {question}",
+            f"{assignment} is set, but {limitation}. Inject a fault?",
             *questions,
         )
     questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {question}")
-    first_offer = offered_fault(run)
+    first_offer = _first_offered_fault(run)
     all_offers = _all_offered_faults(run)
-    short_keys = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""
+    short_keys = " · g: pause 1–9 s · x: kill" if first.do in FAULTS_WITH_SHORTCUTS else ""
     long_keys = ", g to pause 1–9 s, x to kill" if short_keys else ""
     answers = (
         f"Press enter to {all_offers} (original fault){long_keys}, : for a command, or space to skip.",
@@ -85,7 +86,7 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     return [_longest_that_fits(questions, width, "warn"), _longest_that_fits(answers, width, "text")]
 
 
-def offered_fault(run: RunView) -> str:
+def _first_offered_fault(run: RunView) -> str:
     """Describe the first offered fault, such as "pause w1 for 2.5 s", and count the others."""
     more = len(run.asks) - 1
     return _describe_offer(run, run.asks[0]) + (f" (and {more} more)" if more else "")
@@ -97,13 +98,13 @@ def _all_offered_faults(run: RunView) -> str:
 
 
 def _describe_offer(run: RunView, offer: AskedFault) -> str:
-    length = (
+    duration = (
         f"{', restart after' if offer.do in TERMINATING_FAULTS else ' for'} {offer.ms / 1_000:g} s" if offer.ms else ""
     )
     if offer.do in LINK_FAULT_WORDS:
         target = describe_target(run, FaultSeen(0, offer.do, offer.target, "", offer.ms, 0))
-        return f"{LINK_FAULT_WORDS[offer.do]} {target}{length}"
-    return f"{PROCESS_FAULT_WORDS[offer.do]} {describe_role(offer.target)}{length}"
+        return f"{LINK_FAULT_WORDS[offer.do]} {target}{duration}"
+    return f"{PROCESS_FAULT_WORDS[offer.do]} {describe_role(offer.target)}{duration}"
 
 
 def summarize_manual_faults(run: RunView) -> str:
@@ -115,13 +116,17 @@ def summarize_manual_faults(run: RunView) -> str:
     if not (run.answers and faults) or any(fault.do not in PAST_TENSE for fault in faults):
         return ""
     descriptions = describe_faults(replace(run, faults=faults))
-    more = [f"injected {count(len(descriptions) - DONE_MAX, 'more fault')}"] if len(descriptions) > DONE_MAX else []
-    phrases = [*descriptions[:DONE_MAX], *more]
+    more = (
+        [f"injected {count(len(descriptions) - SUMMARY_FAULTS_MAX, 'more fault')}"]
+        if len(descriptions) > SUMMARY_FAULTS_MAX
+        else []
+    )
+    phrases = [*descriptions[:SUMMARY_FAULTS_MAX], *more]
     return f"You {', and '.join(part for part in (', '.join(phrases[:-1]), phrases[-1]) if part)}"
 
 
 def _window_description(view: IncidentView, run: RunView, target: str) -> str:
-    """Return the spec's description of the window if it concerns `target`, else ""."""
+    """Return the spec's description of the vulnerable window if the window concerns `target`, else ""."""
     window = run.opened.window if run.opened is not None else None
     if window is not None and window.process == target and view.card is not None:
         description = view.card.window

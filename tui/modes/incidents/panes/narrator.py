@@ -1,6 +1,7 @@
 """The narrator of the incident screens: a sentence or two on the run in progress or on its result.
 
-The text is the most important fact that currently holds, derived from the run's events.
+The text is the most important fact that currently holds, derived from the run's events. A side is a variant of the
+incident: "broken", or "canonical" for the fixed one. A fault with a negative `step` was injected by the user.
 """
 
 from __future__ import annotations
@@ -16,23 +17,23 @@ from scenarios.records.outcome import Outcome, fault_name, variant_name
 from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import FaultSeen, RunView, describe_window_position, is_window_open
 from tui.modes.incidents.panes import manual_prompt
-from tui.modes.incidents.panes.fault_text import TERMINATING_FAULTS, TOGETHER_NS, describe_active_fault
-from tui.modes.incidents.panes.run_status import PHASES, differing_toggles
+from tui.modes.incidents.panes.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
+from tui.modes.incidents.panes.run_status import PHASES, notable_settings
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import IncidentCard, IncidentView
+from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit, grouped, listed
 from tui.widgets.narration import wrapped_sentence
 
-Sentence = tuple[str, str]
-MISSED_MAX = 2
-ON_TWO_ROWS = 150  # characters in two 80-column rows; longer text omits the rule names, which the verdict pane lists
-TOO_SHORT_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
+Sentence = tuple[str, str]  # text and style
+UNMET_CONDITIONS_MAX = 2  # coverage conditions to name; the rest are counted
+TWO_ROWS_CHARS = 150  # what fits in two 80-column rows; longer text omits the rule names, which the verdict pane lists
+NARRATED_FAULT_MIN_MS = 300.0  # shorter faults are not narrated, because the text would only flicker
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the manual prompt or the narration."""
-    asking = next(
+    frozen_run = next(
         (
             view.runs[side]
             for side in (ui.of(IncidentState).side, *view.going)
@@ -40,48 +41,48 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         ),
         None,
     )
-    if asking is not None and ui.screen == "run":
-        return fit(manual_prompt.rows(view, asking, width), width, height, ascii=ui.ascii)
+    if frozen_run is not None and ui.screen == "run":
+        return fit(manual_prompt.rows(view, frozen_run, width), width, height, ascii=ui.ascii)
     return fit(wrapped_sentence(*sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
 
 
 def sentence(view: IncidentView, ui: UiState) -> Sentence:
     """Return the text and style for the catalog, a run in progress, or the finished runs."""
     state = ui.of(IncidentState)
-    card = view.card
+    incident = view.card
     if ui.screen == "incidents":
         return _describe_catalog_entry(view, ui)
-    if card is None:
+    if incident is None:
         return "Loading the incident.", "dim"
-    if card.wrong:
-        return f"Invalid spec. {card.wrong}", "bad"
-    if not card.built:
-        return f"{card.slug} is not implemented yet; only its report is available.", "dim"
+    if incident.spec_error:
+        return f"Invalid spec. {incident.spec_error}", "bad"
+    if not incident.implemented:
+        return f"{incident.slug} is not implemented yet; only its report is available.", "dim"
     pending = [side for side in view.going if side not in view.runs or view.runs[side].outcome is None]
     for side in sorted(pending, key=lambda side: side != state.side):
         if side in view.runs and view.runs[side].opened is not None:
             return describe_progress(view, side, view.runs[side])
-    if pending or view.waiting:
+    if pending or view.queued_sides:
         return "The run is starting.", "dim"
     return (
-        (_describe_next_run(view, card, state.side), "text")
+        (_describe_next_run(view, incident, state.side), "text")
         if _has_pending_settings(view, state.side)
-        else _describe_finished_runs(view, card, ui)
+        else _describe_finished_runs(view, incident, ui)
     )
 
 
 def _has_pending_settings(view: IncidentView, side: str) -> bool:
     """Return whether the user has changed a setting since the displayed run."""
-    return bool(view.chosen.get(side)) and view.settings(side) != view.shown_settings(side)
+    return bool(view.overrides.get(side)) and view.current_values(side) != view.shown_values(side)
 
 
-def _describe_next_run(view: IncidentView, card: IncidentCard, side: str) -> str:
+def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str) -> str:
     """Describe the settings of a side's next run and the key that starts it."""
-    settings = view.settings(side)
+    settings = view.current_values(side)
     modified = [
-        f"{toggle.name}={settings[toggle.name]}"
-        for toggle in card.toggles
-        if settings[toggle.name] != getattr(toggle, side)
+        f"{setting.name}={settings[setting.name]}"
+        for setting in incident.settings
+        if settings[setting.name] != setting.default(side)
     ]
     what = f"uses {listed(modified)}" if modified else "uses the default settings again"
     if len(modified) == 1:
@@ -92,28 +93,29 @@ def _describe_next_run(view: IncidentView, card: IncidentCard, side: str) -> str
     if len(modified) != 1:
         return message
     name = modified[0].partition("=")[0]
-    description = next(toggle.help for toggle in card.toggles if toggle.name == name)
+    description = next(setting.help for setting in incident.settings if setting.name == name)
     return f"{message} {name}: {' '.join(description.split()).replace('; ', ', ').removesuffix('.')}."
 
 
 def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
-    chosen = next((line for line in view.listed if line.slug == ui.of(IncidentState).slug), None)
-    if chosen is not None and view.asks:
-        return f"{chosen.title}: frozen, waiting for you to choose a fault. Press enter to open it.", "warn"
-    if chosen is not None and view.busy:
-        return f"{chosen.title}: running. Press enter to open it.", "accent"
-    if chosen is None:
+    """Describe the state or latest result of the incident that is selected in the catalog."""
+    selected = next((entry for entry in view.listed if entry.slug == ui.of(IncidentState).slug), None)
+    if selected is not None and view.awaits_input:
+        return f"{selected.title}: frozen, waiting for you to choose a fault. Press enter to open it.", "warn"
+    if selected is not None and view.busy:
+        return f"{selected.title}: running. Press enter to open it.", "accent"
+    if selected is None:
         return "Each incident runs a broken and a fixed variant on real processes, under the same faults.", "dim"
-    if chosen.wrong:
-        return f"{chosen.title}: invalid spec. {chosen.wrong}", "bad"
-    if not chosen.built:
-        return f"{chosen.title}: not implemented yet; only its report is available.", "dim"
-    if chosen.errors:
-        side, why = next(iter(chosen.errors.items()))
-        return f"{chosen.title}: the latest {variant_name(side)} run ended without a verdict. {why}", "warn"
-    if chosen.last.get("broken") == "FAIL" and chosen.last.get("canonical") == "PASS":
-        return f"{chosen.title}: the latest broken run failed and the latest fixed run passed.", "good"
-    return f"{chosen.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
+    if selected.spec_error:
+        return f"{selected.title}: invalid spec. {selected.spec_error}", "bad"
+    if not selected.implemented:
+        return f"{selected.title}: not implemented yet; only its report is available.", "dim"
+    if selected.errors:
+        side, why = next(iter(selected.errors.items()))
+        return f"{selected.title}: the latest {variant_name(side)} run ended without a verdict. {why}", "warn"
+    if selected.last.get("broken") == "FAIL" and selected.last.get("canonical") == "PASS":
+        return f"{selected.title}: the latest broken run failed and the latest fixed run passed.", "good"
+    return f"{selected.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
 
 
 def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
@@ -123,7 +125,7 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
         return f"The {name} run is {PHASES.get(run.phase, 'in progress')}.", "dim"
     if run.phase == "ending":
         return "The workload has finished. After the processes exit, the oracle checks the records.", "dim"
-    active = [fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.ms or 0) < TOO_SHORT_MS]
+    active = [fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.ms or 0) < NARRATED_FAULT_MIN_MS]
     if active:
         return _describe_fault(side, run, _main_fault(active), at_onset=at_onset)
     if is_window_open(run) and view.card is not None:
@@ -136,7 +138,7 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
             "The run is marked as modified.",
             "warn",
         )
-    if side in view.by_hand and not run.answers:
+    if side in view.manual_sides and not run.answers:
         return f"The {name} run will freeze at the point of the original fault and ask you what to inject.", "text"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return f"You skipped the fault in the {name} run. Watch whether it fails anyway.", "text"
@@ -146,29 +148,27 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
 def _main_fault(active: Sequence[FaultSeen]) -> FaultSeen:
     """Pick the fault to narrate: the newest, or among near-simultaneous ones the first in the spec."""
     newest = active[-1]
-    together = [fault for fault in active if fault.step >= 0 and newest.landed_ns - fault.landed_ns <= TOGETHER_NS]
-    return min(together, key=lambda fault: fault.step) if newest.step >= 0 else newest
+    simultaneous = [
+        fault for fault in active if fault.step >= 0 and newest.landed_ns - fault.landed_ns <= SIMULTANEOUS_NS
+    ]
+    return min(simultaneous, key=lambda fault: fault.step) if newest.step >= 0 else newest
 
 
 def _what_to_watch(view: IncidentView, side: str) -> str:
     """Return the spec's symptoms to watch for, if this is the broken run with default settings."""
-    if (
-        side != "broken"
-        or view.card is None
-        or any(changed == "warn" for _, _, changed in differing_toggles(view, side))
-    ):
+    if side != "broken" or view.card is None or any(label.is_changed for label in notable_settings(view, side)):
         return ""
-    return f"Watch: {'; '.join(text.removesuffix('.') for text in view.card.watch)}." if view.card.watch else ""
+    return f"Watch: {'; '.join(text.removesuffix('.') for text in view.card.symptoms)}." if view.card.symptoms else ""
 
 
 def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool) -> Sentence:
     """Describe an active fault: its target, its duration so far, and its purpose in the spec."""
-    since_us = (run.now_ns - fault.landed_ns) // 1_000
+    elapsed_us = (run.now_ns - fault.landed_ns) // 1_000
     planned_us = round((fault.ms or 0) * 1_000)
-    length = duration(since_us)
-    if planned_us > since_us:
+    length = duration(elapsed_us)
+    if planned_us > elapsed_us:
         total = duration(planned_us).replace(".0 s", " s")
-        length = total if at_onset and since_us < SECOND else f"{length} of {total}"
+        length = total if at_onset and elapsed_us < SECOND else f"{length} of {total}"
     planned = run.opened.plan[fault.step] if run.opened is not None and 0 <= fault.step < len(run.opened.plan) else None
     position = describe_window_position(run, fault)
     # The reason follows a colon. Semicolons also let whole clauses be dropped when space is short.
@@ -198,24 +198,24 @@ def _describe_response_fault(fault: FaultSeen) -> str:
     return f"responses from {callee} to {caller} are {effect}"
 
 
-def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState) -> Sentence:
+def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: UiState) -> Sentence:
     """Summarize the finished runs and suggest the next key to press."""
     state = ui.of(IncidentState)
     outcomes = {side: run.outcome for side, run in view.runs.items() if run.outcome is not None}
     broken = outcomes.get("broken")
     fixed = outcomes.get("canonical")
-    lost = {
+    failures = {
         side: f"The {variant_name(side)} run ended without a verdict: {run.lost}."
         for side, run in view.runs.items()
         if run.lost
     }
-    if lost and (state.side in lost or not outcomes):
-        return lost.get(state.side, next(iter(lost.values()))), "bad"
+    if failures and (state.side in failures or not outcomes):
+        return failures.get(state.side, next(iter(failures.values()))), "bad"
     if broken is None and fixed is None:
-        return _first_run_hint(view, card), "text"
+        return _first_run_hint(view, incident), "text"
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
-        alike = "Under the same faults" if view.runs["broken"].faults else "With the same workload"
-        message = f"{alike}, the broken run {_describe_result(view.pair[0])} and the fixed run passed."
+        circumstances = "Under the same faults" if view.runs["broken"].faults else "With the same workload"
+        message = f"{circumstances}, the broken run {_describe_result(view.pair[0])} and the fixed run passed."
         return f"{message} Press t to change one setting, or v to rerun both.", "good"
     if view.pair is not None and view.pair[0].by_hand:
         results = {outcome.variant: _describe_result(outcome) for outcome in view.pair}
@@ -242,17 +242,17 @@ def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState)
     if shown.verdict == "ERROR":
         return f"No verdict: {shown.why}", "bad"
     if shown.by_hand:
-        return _describe_manual_run(card, view.runs[shown.variant], shown), "warn"
-    if modified := _changed_settings(card, shown):
+        return _describe_manual_run(incident, view.runs[shown.variant], shown), "warn"
+    if modified := _changed_settings(incident, shown):
         is_part_of_fix = shown.variant == "broken" and state.toggle in {
-            setting.partition("=")[0] for setting in card.missing_fix(shown)
+            assignment.partition("=")[0] for assignment in incident.missing_fix(shown)
         }
         next_keys = (
             f"Press t to set {state.toggle}, then b to run."
             if is_part_of_fix
             else "Press tab, ↓ for another setting. Press v to run both."
         )
-        return f"{_describe_changed_run(view, card, shown, modified)} {next_keys}", "text"
+        return f"{_describe_changed_run(view, incident, shown, modified)} {next_keys}", "text"
     rules = listed(_violated_rules(view.runs[shown.variant], shown), 3)
     result = f"{shown.verdict} with {_violations(shown.violations.count)}{f': {rules}' if rules else ''}"
     return f"{variant_name(shown.variant)}: {result}. Press v to run both variants with the same seed.", "text"
@@ -269,12 +269,12 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> S
     return None
 
 
-def _describe_manual_run(card: IncidentCard, run: RunView, outcome: Outcome) -> str:
+def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outcome) -> str:
     """Describe the manual actions, their result, and what `v` would repeat."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
     result = f"{outcome.verdict} with {_violations(outcome.violations.count)}"
-    settled = replace(outcome, toggles=outcome.toggles | run.toggles)  # includes changes made during the run
-    modified = _changed_settings(card, settled)
+    final_outcome = replace(outcome, toggles=outcome.toggles | run.toggles)  # includes changes made during the run
+    modified = _changed_settings(incident, final_outcome)
     fault_summary = manual_prompt.summarize_manual_faults(run)
     if outcome.variant != "broken":
         rerun_hint = ""
@@ -288,26 +288,28 @@ def _describe_manual_run(card: IncidentCard, run: RunView, outcome: Outcome) -> 
         return f"{result} after manual actions: {listed(outcome.manual_actions())}.{rerun_hint}"
     if not modified:
         return f"{fault_summary}: {result}.{rerun_hint}"
-    is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and card.missing_fix(settled)
-    needed = _still_needed(card, settled) if is_partial_fix else ""
+    is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix(final_outcome)
+    needed = _still_needed(incident, final_outcome) if is_partial_fix else ""
     return f"With {modified}: {result}.{needed} {fault_summary}.{rerun_hint}"
 
 
-def _describe_changed_run(view: IncidentView, card: IncidentCard, outcome: Outcome, modified: str) -> str:
+def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome: Outcome, modified: str) -> str:
     """Describe the result of a run with changed settings: remaining violations and what the fix still needs."""
     broken = outcome.variant == "broken"
     message = f"With only {modified}, the run" if broken else f"With {modified}, the fixed run"
-    before = view.as_card if broken else 0
+    before = view.baseline_violations if broken else 0
     if outcome.verdict != "FAIL":
-        lacking = card.missing_fix(outcome) if broken else []
-        fix_note = f" A reliable fix also needs {listed(lacking, 3)}." if 0 < len(lacking) < len(card.cure) else ""
+        lacking = incident.missing_fix(outcome) if broken else []
+        fix_note = (
+            f" A reliable fix also needs {listed(lacking, 3)}." if 0 < len(lacking) < len(incident.minimal_fix) else ""
+        )
         return f"{message} passed{f' (before: {_violations(before)})' if before else ''}.{fix_note}"
     rules = listed(_violated_rules(view.runs[outcome.variant], outcome), 3)
     failed = f"{'still ' if 0 < before <= outcome.violations.count else ''}{_describe_result(outcome)}"
     failed += f" instead of {grouped(before)}" if before > outcome.violations.count else ""
-    needed = _still_needed(card, outcome) if broken else ""
+    needed = _still_needed(incident, outcome) if broken else ""
     full_text = f"{message} {failed}{f': {rules}' if rules else ''}.{needed}"
-    return full_text if len(full_text) <= ON_TWO_ROWS or not needed else f"{message} {failed}.{needed}"
+    return full_text if len(full_text) <= TWO_ROWS_CHARS or not needed else f"{message} {failed}.{needed}"
 
 
 def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
@@ -316,18 +318,18 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
     return [rule_display_name(run.view, rule) for rule in by_count]
 
 
-def _still_needed(card: IncidentCard, outcome: Outcome) -> str:
+def _still_needed(incident: IncidentDetails, outcome: Outcome) -> str:
     """Name the missing settings of the minimal fix, or failing that the other settings of the fixed variant."""
-    if lacking := card.missing_fix(outcome):
+    if lacking := incident.missing_fix(outcome):
         return (
             f" The fix also needs {listed(lacking, 3)}."
-            if len(lacking) < len(card.cure)
+            if len(lacking) < len(incident.minimal_fix)
             else f" The fix is {listed(lacking, 3)}."
         )
     other_settings = [
-        f"{toggle.name}={toggle.canonical}"
-        for toggle in card.toggles
-        if outcome.toggles.get(toggle.name) != toggle.canonical
+        f"{setting.name}={setting.fixed}"
+        for setting in incident.settings
+        if outcome.toggles.get(setting.name) != setting.fixed
     ]
     return f" The fixed variant also sets {listed(other_settings, 3)}." if other_settings else ""
 
@@ -350,7 +352,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
             "warn",
         )
-    missed = listed([name for name, met in outcome.conditions().items() if not met], MISSED_MAX)
+    unmet = listed([name for name, met in outcome.conditions().items() if not met], UNMET_CONDITIONS_MAX)
     if outcome.by_hand and (fault_summary := manual_prompt.summarize_manual_faults(run)):
         # A killed process that was never restarted can leave the workload unfinished.
         unfinished = replace(run, faults=()).timed_out and not outcome.violations.count
@@ -361,7 +363,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
         )
         return f"{fault_summary}. Result: {result}. Press m to retry.", "text"
     rerun_hint = "" if outcome.by_hand else " Press v to retry."
-    return f"The run is inconclusive. Conditions not met: {missed}.{rerun_hint}", "warn"
+    return f"The run is inconclusive. Conditions not met: {unmet}.{rerun_hint}", "warn"
 
 
 def _describe_result(outcome: Outcome) -> str:
@@ -374,16 +376,16 @@ def _violations(number: int) -> str:
     return f"{grouped(number)} violation{'' if number == 1 else 's'}"
 
 
-def _changed_settings(card: IncidentCard, outcome: Outcome) -> str:
+def _changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """List the settings that differ from the variant's defaults: "fencing=on"."""
-    settings = {toggle.name: getattr(toggle, outcome.variant) for toggle in card.toggles}
+    settings = {setting.name: setting.default(outcome.variant) for setting in incident.settings}
     return listed([f"{name}={value}" for name, value in outcome.toggles.items() if settings.get(name, value) != value])
 
 
-def _first_run_hint(view: IncidentView, card: IncidentCard) -> str:
+def _first_run_hint(view: IncidentView, incident: IncidentDetails) -> str:
     """Describe how to start the first run and how long it takes."""
-    about = f" (about {view.expected_both_s:.0f} s)" if view.expected_both_s else ""
-    by_hand = " Press m to inject the faults manually." if card.deeds else ""
-    if not view.read:
+    estimate = f" (about {view.expected_both_s:.0f} s)" if view.expected_both_s else ""
+    manual_hint = " Press m to inject the faults manually." if incident.fault_kinds else ""
+    if not view.stored_runs_loaded:
         return "Looking for earlier runs."
-    return f"No runs yet. Press enter to run both variants{about}, b for broken or c for fixed.{by_hand}"
+    return f"No runs yet. Press enter to run both variants{estimate}, b for broken or c for fixed.{manual_hint}"

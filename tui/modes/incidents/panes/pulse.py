@@ -1,6 +1,7 @@
-"""Row 2 of the incident screens: one glyph per process, or a one-line summary of finished runs.
+"""The summary row below the title of the incident screens.
 
-The summary lists the faults of a comparable pair, or the changed settings of a single run and their result.
+During a run, the row has one state glyph per process. Afterward, it lists the faults that the broken and fixed runs
+shared, or the changed settings of a single run and their result. In the catalog, it lists the main keys.
 """
 
 from __future__ import annotations
@@ -17,13 +18,14 @@ from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, grouped, width_of
 
-BEHIND_BYTES = 64 * 1024  # a smaller backlog is normal between two polls of the record files
-LABEL_CELLS = 28  # cells reserved beside the glyphs of one side
+BACKLOG_WARNING_BYTES = 64 * 1024  # fewer unread bytes are normal between two polls of the record files
+LABEL_CELLS = 28  # width reserved for a run's name and record count beside its glyphs
 BOTH_RUNS_LABEL = "▒ in both runs: "
 GLYPHS_ALWAYS_MAX = 20  # up to this many processes always get a glyph each
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the summary row."""
     if ui.screen == "incidents":
         return fit(
             [[(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]],
@@ -48,15 +50,15 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     spans: list[Span] = []
     shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
     for side, run in shown.items():
-        chosen = side == ui.of(IncidentState).side
+        is_selected = side == ui.of(IncidentState).side
         spans += [
-            ("▸" if chosen else " ", "cursor" if chosen else ""),
-            (f"{NAMES[side]} ", "title" if chosen else "dim"),
+            ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+            (f"{NAMES[side]} ", "title" if is_selected else "dim"),
             ("[", "faint"),
         ]
         spans += _process_glyphs(run, ui, width // len(shown) - LABEL_CELLS)
         spans += [("]", "faint"), (f" {count(sum(run.counts.values()), 'record')} ", "dim")]
-        if run.behind >= BEHIND_BYTES:
+        if run.behind >= BACKLOG_WARNING_BYTES:
             spans.append((f"{run.behind // 1024} kB behind ", "warn"))
     if view.busy:
         placeholder = " starting a run"
@@ -67,14 +69,14 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([spans or [(placeholder, "dim")]], width, height, ascii=ui.ascii)
 
 
-def _faults_that_fit(run: RunView, room: int) -> str:
+def _faults_that_fit(run: RunView, max_width: int) -> str:
     """List the faults. Drop positions and durations, which the timeline shows, before dropping a fault."""
     forms = [
         describe_faults(run),
-        describe_faults(run, position=False),
-        describe_faults(run, position=False, length=False),
+        describe_faults(run, with_position=False),
+        describe_faults(run, with_position=False, with_duration=False),
     ]
-    return texts_that_fit(next((form for form in forms if len("; ".join(form)) <= room), forms[-1]), room)
+    return texts_that_fit(next((form for form in forms if len("; ".join(form)) <= max_width), forms[-1]), max_width)
 
 
 def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
@@ -84,12 +86,12 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
         if outcome is None or outcome.by_hand or outcome.verdict not in ("FAIL", "PASS"):
             continue
         values_by_setting = {
-            toggle.name: (getattr(toggle, side), outcome.toggles.get(toggle.name, "")) for toggle in view.toggles
+            setting.name: (setting.default(side), outcome.toggles.get(setting.name, "")) for setting in view.settings
         }
         modified = {name: values for name, values in values_by_setting.items() if values[0] != values[1]}
         if modified:
             passed = outcome.verdict == "PASS"
-            before = view.as_card if side == "broken" else 0
+            before = view.baseline_violations if side == "broken" else 0
             result_text = outcome.verdict if passed else f"FAIL {grouped(outcome.violations.count)}"
             prefix: Span = (f" {NAMES[side]} ", "title")
             result: list[Span] = [
@@ -109,10 +111,10 @@ def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     """Explain a manual run that failed because the fix was applied too late."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
-    setting, late = view.late_fix(run) if run is not None else ("", "")
-    if not late or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
+    assignment, limitation = view.late_fix(run) if run is not None else ("", "")
+    if not limitation or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
-    return [(f" {NAMES[state.side]} ", "title"), (f"{setting} ", "warn"), (f"was set mid-run: {late}", "text")]
+    return [(f" {NAMES[state.side]} ", "title"), (f"{assignment} ", "warn"), (f"was set mid-run: {limitation}", "text")]
 
 
 def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
@@ -122,19 +124,22 @@ def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]
     if outcome is None or not outcome.by_hand or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
     prefix: list[Span] = [(f" {NAMES[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
-    room = width - width_of(prefix) - 1
-    missed = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
-    summary = texts_that_fit(missed, room)
-    if len(summary) > room:
-        summary = f"{count(len(missed), 'condition')}, see VERDICT (tab)"
-    return [*prefix, (summary, "text")] if missed else []
+    max_width = width - width_of(prefix) - 1
+    unmet = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
+    summary = texts_that_fit(unmet, max_width)
+    if len(summary) > max_width:
+        summary = f"{count(len(unmet), 'condition')}, see VERDICT (tab)"
+    return [*prefix, (summary, "text")] if unmet else []
 
 
-def _settings_that_fit(modified: dict[str, tuple[str, str]], room: int) -> str:
+def _settings_that_fit(modified: dict[str, tuple[str, str]], max_width: int) -> str:
     """Describe changed settings in the longest form that fits, so that the result after them is not truncated."""
-    both = ", ".join(f"{name} {before} → {after}" for name, (before, after) in modified.items())
-    new = ", ".join(f"{name}={after}" for name, (_, after) in modified.items())
-    return next((text for text in (both, new) if len(text) <= room), f"{len(modified)} settings changed")
+    with_old_values = ", ".join(f"{name} {before} → {after}" for name, (before, after) in modified.items())
+    new_values_only = ", ".join(f"{name}={after}" for name, (_, after) in modified.items())
+    return next(
+        (text for text in (with_old_values, new_values_only) if len(text) <= max_width),
+        f"{len(modified)} settings changed",
+    )
 
 
 def _classify_result(view: IncidentView, outcome: Outcome) -> str:
@@ -142,13 +147,13 @@ def _classify_result(view: IncidentView, outcome: Outcome) -> str:
     if outcome.verdict != "PASS":
         return "not fixed"
     lacking = view.card.missing_fix(outcome) if view.card is not None else []
-    return "partial fix" if view.card is not None and 0 < len(lacking) < len(view.card.cure) else "fixed"
+    return "partial fix" if view.card is not None and 0 < len(lacking) < len(view.card.minimal_fix) else "fixed"
 
 
-def _process_glyphs(run: RunView, ui: UiState, room: int) -> list[Span]:
+def _process_glyphs(run: RunView, ui: UiState, max_width: int) -> list[Span]:
     """Return one glyph per process, or each distinct glyph with a count if they do not fit."""
     glyphs = [process_glyph(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
-    if len(glyphs) <= max(room, GLYPHS_ALWAYS_MAX):
+    if len(glyphs) <= max(max_width, GLYPHS_ALWAYS_MAX):
         return glyphs
     counted = Counter(glyphs).items()
-    return [(f"{' ' if place else ''}{glyph}{count}", style) for place, ((glyph, style), count) in enumerate(counted)]
+    return [(f"{' ' if i else ''}{glyph}{count}", style) for i, ((glyph, style), count) in enumerate(counted)]

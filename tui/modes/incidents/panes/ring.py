@@ -21,15 +21,15 @@ from tui.state import Span, UiState
 from tui.widgets.drawing.canvas import Canvas, Place
 from tui.widgets.drawing.spans import width_of
 
-WIDTH_LEAST = 44
-HEIGHT_LEAST = 6
+MIN_WIDTH = 44
+MIN_HEIGHT = 6
 LABEL_CELLS = 10  # "●db3 +1200"
 SEPARATOR = " · "
-STEPS = 720  # more than the number of cells on any ring
+ANGLE_STEPS = 720  # points sampled around the circle; more than any ring has terminal cells
 
 
 def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
-    """Render the ring. The area must be at least `WIDTH_LEAST` × `HEIGHT_LEAST`."""
+    """Render the ring. The area must be at least `MIN_WIDTH` × `MIN_HEIGHT`."""
     canvas = Canvas(width, height)
     servers = run.view.ring
     middle_x = (width - 1) / 2
@@ -37,17 +37,17 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
     radius_x = width / 2 - LABEL_CELLS - 1
     radius_y = middle_y
 
-    def place(fraction: float) -> Place:
+    def position_at(fraction: float) -> Place:
         """Return the position at a fraction of the circle, clockwise from the top."""
         angle = 2 * math.pi * fraction - math.pi / 2
         return round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle))
 
-    for (x, y), step in _thin_line([(place(step / STEPS), step) for step in range(STEPS)]):
-        primary = math.ceil(step * len(servers) / STEPS) % len(servers)
+    for (x, y), step in _thin_line([(position_at(step / ANGLE_STEPS), step) for step in range(ANGLE_STEPS)]):
+        primary = math.ceil(step * len(servers) / ANGLE_STEPS) % len(servers)
         owner = _owner(run, primary)
         canvas.put(x, y, servers[owner][-1], "dim" if owner == primary else "warn")
     for number, name in enumerate(servers):
-        _draw_server(run, ui, canvas, name, place(number / len(servers)))
+        _draw_server(run, ui, canvas, name, position_at(number / len(servers)))
     _draw_texts_inside(run, ui, canvas, round(2 * radius_x * 0.8) - 1)
     return [list(row) for row in canvas.rows()]
 
@@ -82,23 +82,28 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tu
     glyph, style = process_glyph(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
     received = run.rows.get(name, {}).get(1)
     gained = f" +{received.value} " if received is not None else ""
-    left = x < canvas.width // 2 - 1
+    is_left_half = x < canvas.width // 2 - 1
     canvas.put(x, y, glyph, style)
     # Separate the name from the ring's digits.
-    canvas.put(x - len(name) - 1 if left else x + len(name) + 1, y, " ", "")
+    canvas.put(x - len(name) - 1 if is_left_half else x + len(name) + 1, y, " ", "")
     canvas.put(
-        x - len(name) if left else x + 1, y, name, "title+cursor" if name == ui.of(IncidentState).process else "title"
+        x - len(name) if is_left_half else x + 1,
+        y,
+        name,
+        "title+cursor" if name == ui.of(IncidentState).process else "title",
     )
-    canvas.put(x - len(name) - len(gained) if left else x + len(name) + 1, y, gained, "warn")
+    canvas.put(x - len(name) - len(gained) if is_left_half else x + len(name) + 1, y, gained, "warn")
 
 
 def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
     """Draw the servers' status texts in ring order. If they do not fit, shorten the first ones."""
     statuses = [status for name in run.view.ring if (status := _text_of_server(run, ui, name, width))]
-    room = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
-    while sum(map(len, statuses)) > room and (long := next((status for status in statuses if len(status) > 1), None)):
+    max_lines = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
+    while sum(map(len, statuses)) > max_lines and (
+        long := next((status for status in statuses if len(status) > 1), None)
+    ):
         long.pop()
-    lines = [line for status in statuses for line in status][-room:]
+    lines = [line for status in statuses for line in status][-max_lines:]
     for number, spans in enumerate(lines):
         x = (canvas.width - width) // 2 + 1
         y = (canvas.height - len(lines) + 1) // 2 + number

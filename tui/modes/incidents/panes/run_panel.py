@@ -1,11 +1,14 @@
-"""The panel of one run: its state, counters, diagram or table, and charts, as defined by the incident spec.
+"""The panel of one incident run: its state, counters, diagram or table, and charts.
+
+The [view] section of the incident spec defines the content. The broken and fixed runs (the two sides) each have a
+panel, and `all_runs` holds the runs whose panels must line up. A column is decisive if the spec gives it a condition
+(`bad`, `good`, `same_as` or `until`) that colors its values.
 
 Invariants:
-- Red values come from the spec's display conditions and carry a glyph. Only the first row shows the verdict.
+- A red value comes from such a condition, not from the oracle, and has a glyph. Only the first line shows the verdict.
 - If not all rows fit, rows that are red on either side or named by a violation are kept.
 - Corresponding rows are at the same height on both sides.
-- Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest. A
-  column is decisive if the spec gives it a condition (`bad`, `good`, `same_as` or `until`).
+- Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest.
 """
 
 from __future__ import annotations
@@ -28,23 +31,21 @@ from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of
 
 GAP = 2
 CURVE_ROWS = 3  # rows that the cell grid leaves for each chart, if possible
-LEFT_OUT_CELLS = 4  # "  +2"
+OMITTED_COUNT_WIDTH = 4  # "  +2"
 NAME_CELLS_MAX = 24
 RACK_CELLS_MIN = 15  # a narrower rack would truncate the state of its servers
 
 
-def rows_of(view: IncidentView, side: str, ui: UiState, width: int, height: int) -> list[Row]:
+def render_rows(view: IncidentView, side: str, ui: UiState, width: int, height: int) -> list[Row]:
     """Render one side's panel, or a preview of the incident if that side has not run yet."""
     run = view.runs.get(side)
     lines: list[list[Span]] = [_state_line(view, side)]
     if run is None or run.opened is None:
         key = {"broken": "b", "canonical": "c"}[side]
-        if view.card is not None and view.card.built and side not in (*view.going, *view.waiting):
+        if view.card is not None and view.card.implemented and side not in (*view.going, *view.queued_sides):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
         return fit([*lines, *_preview(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii)
-    both = [
-        view.runs[side_run] for side_run in SIDES if side_run in view.runs and _has_same_rows(view.runs[side_run], run)
-    ]
+    all_runs = [view.runs[other] for other in SIDES if other in view.runs and _has_same_rows(view.runs[other], run)]
     if run.view.counter:
         counters = _counters(run)
         if _do_counters_fit(view, width):
@@ -52,55 +53,59 @@ def rows_of(view: IncidentView, side: str, ui: UiState, width: int, height: int)
         else:
             # Drop the trailing space, which could truncate the last counter's glyph.
             lines.append([(" ", ""), *_counters(run, width - 1)[1:-1]])
-    lines += _drawing_or_table(run, both, ui, width, height - len(lines))
+    lines += _diagram_or_table(run, all_runs, ui, width, height - len(lines))
     lines += [[(f" {run.view.note}", "dim")]] if run.view.note else []
-    lines += curves.rows_of(run, both, width, height - len(lines), ascii=ui.ascii)
+    lines += curves.render_rows(run, all_runs, width, height - len(lines), ascii=ui.ascii)
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _preview(view: IncidentView, side: str, width: int, room: int) -> list[Row]:
+def _preview(view: IncidentView, side: str, width: int, height: int) -> list[Row]:
     """Render the placeholder before a run: the incident summary (broken) or the fix's settings (fixed)."""
-    if view.card is None or room < 1:
+    if view.card is None or height < 1:
         return []
     if side == "broken":
-        paragraphs = [text for key, _, texts in view.card.parts if key == "summary" for text in texts]
-        least = len(paragraphs)
+        paragraphs = [text for key, _, texts in view.card.sections if key == "summary" for text in texts]
+        min_paragraphs = len(paragraphs)
     else:
-        minimal_fix = view.card.cure
-        fixes = [toggle for toggle in view.card.toggles if toggle.broken != toggle.canonical]
-        fixes.sort(key=lambda toggle: f"{toggle.name}={toggle.canonical}" not in minimal_fix)
-        paragraphs = [f"{toggle.name}={toggle.canonical}: {' '.join(toggle.help.split())}" for toggle in fixes]
-        least = 1  # the settings are independent, and the minimal fix is listed first
-    for kept in range(len(paragraphs), least - 1, -1):
-        lines = [row for text in paragraphs[:kept] for row in wrapped(text, width - 1, "text", " ", lines_max=room + 1)]
-        if lines and len(lines) <= room:
+        minimal_fix = view.card.minimal_fix
+        fixes = [setting for setting in view.card.settings if setting.broken != setting.fixed]
+        fixes.sort(key=lambda setting: f"{setting.name}={setting.fixed}" not in minimal_fix)
+        paragraphs = [f"{setting.name}={setting.fixed}: {' '.join(setting.help.split())}" for setting in fixes]
+        min_paragraphs = 1  # the settings are independent, and the minimal fix is listed first
+    for kept in range(len(paragraphs), min_paragraphs - 1, -1):
+        lines = [
+            row for text in paragraphs[:kept] for row in wrapped(text, width - 1, "text", " ", lines_max=height + 1)
+        ]
+        if lines and len(lines) <= height:
             return [(), *lines]
     return []
 
 
-def _drawing_or_table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
+def _diagram_or_table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render the incident's diagram, or else a table, or else record counts."""
-    if (diagram := drawing(run, both, ui, width, room)) is not None:
+    if (diagram := render_diagram(run, all_runs, ui, width, height)) is not None:
         return diagram
-    return _table(run, both, ui, width, room) if run.view.column else _counts(run)
+    return _table(run, all_runs, ui, width, height) if run.view.column else _record_counts(run)
 
 
-def drawing(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]] | None:
+def render_diagram(
+    run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int
+) -> list[list[Span]] | None:
     """Render the diagram that the spec defines. Return None if there is none or it does not fit."""
     view = run.view
-    if view.ring and width >= ring.WIDTH_LEAST and room >= ring.HEIGHT_LEAST:
-        return ring.rows(run, ui, width, room)
+    if view.ring and width >= ring.MIN_WIDTH and height >= ring.MIN_HEIGHT:
+        return ring.rows(run, ui, width, height)
     if view.racks and (width - 1) // len(view.racks) >= RACK_CELLS_MIN:
-        return racks(run, ui, width, room)
-    if view.texts and width >= texts.WIDTH_LEAST and room > texts.LINES_LEAST * max(1, len(run.rows)):
-        return texts.rows(run, ui, width, room - bool(view.note))
-    for kept in (bool(view.note) + CURVE_ROWS * len(view.curve), bool(view.note), 0) if view.cells else ():
-        if cells.layout(cells.names_of(both), width, room - kept) is not None:
-            return cells.rows(run, both, ui, width, room - kept)
-    if view.tiles and width >= tiles.WIDTH_LEAST * len(view.column) and room >= tiles.HEIGHT_LEAST:
-        return tiles.rows(run, both, ui, width, room - (bool(view.note) and room > tiles.HEIGHT_LEAST))
+        return racks(run, ui, width, height)
+    if view.texts and width >= texts.MIN_WIDTH and height > texts.MIN_LINES * max(1, len(run.rows)):
+        return texts.rows(run, ui, width, height - bool(view.note))
+    for reserved_lines in (bool(view.note) + CURVE_ROWS * len(view.curve), bool(view.note), 0) if view.cells else ():
+        if cells.layout(cells.row_names_of(all_runs), width, height - reserved_lines) is not None:
+            return cells.rows(run, all_runs, ui, width, height - reserved_lines)
+    if view.tiles and width >= tiles.MIN_WIDTH * len(view.column) and height >= tiles.MIN_HEIGHT:
+        return tiles.rows(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
     if view.column and view.column[-1].strip:
-        return strips.rows(run, width, room - bool(view.note))
+        return strips.rows(run, width, height - bool(view.note))
     return None
 
 
@@ -122,6 +127,7 @@ def _do_counters_fit(view: IncidentView, width: int) -> bool:
 
 
 def _state_line(view: IncidentView, side: str) -> list[Span]:
+    """Render the run's state, with a note if it is a manual run."""
     status, style = run_state_text(view, side)
     run = view.runs.get(side)
     spans: list[Span] = [(f" {status}", style)]
@@ -129,52 +135,52 @@ def _state_line(view: IncidentView, side: str) -> list[Span]:
         return spans
     if has_manual_actions(run):
         spans.append(("   modified manually", "warn"))
-    elif side in view.by_hand:
+    elif side in view.manual_sides:
         spans.append(("   manual", "warn"))
     return spans
 
 
-def _counters(run: RunView, room: int = 10_000) -> list[Span]:
+def _counters(run: RunView, max_width: int = 10_000) -> list[Span]:
     """Render the counters, keeping the decisive ones if not all fit."""
     parts: list[list[Span]] = []
     for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
         glyph, style = counter_glyph_and_style(run, i)
         value = group_digits(format_cell(cell.value)) or "–"
         parts.append([(f"{counter.title} ", "dim"), (f"{value} {glyph}".rstrip(), style or "title"), ("  ", "")])
-    kept = _columns_that_fit(run.view.counter, [width_of(part) - GAP for part in parts], room)
+    kept = _columns_that_fit(run.view.counter, [width_of(part) - GAP for part in parts], max_width)
     return [("   ", ""), *(span for i in kept for span in parts[i])]
 
 
-def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Render the spec's table for `run`. `both` holds the runs whose rows and columns must align with it."""
-    all_names = list(dict.fromkeys(name for side_run in both for name in side_run.rows))
-    of_processes = run.view.rows == "process"
-    all_names = sorted(all_names, key=lambda name: (len(name), name)) if of_processes else all_names
-    names = _select_rows(all_names, both, max(0, room - 1))
+def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+    """Render the spec's table for `run`, with its rows and columns aligned across `all_runs`."""
+    all_names = list(dict.fromkeys(name for side_run in all_runs for name in side_run.rows))
+    rows_are_processes = run.view.rows == "process"
+    all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names
+    names = _select_rows(all_names, all_runs, max(0, height - 1))
     hidden = len(all_names) - len(names) + run.rows_left_out
-    texts = _texts(run, names)
+    texts = _cell_texts(run, names)
     named = _named_by_verdict(run)
-    wide = [_texts(side_run, names) for side_run in both]
-    begin = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
-    cells = [
-        max([len(column.title), *(len(rendered[name][i][0]) for rendered in wide for name in names)])
+    texts_by_run = [_cell_texts(side_run, names) for side_run in all_runs]
+    first_offset = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
+    widths = [
+        max([len(column.title), *(len(rendered[name][i][0]) for rendered in texts_by_run for name in names)])
         for i, column in enumerate(run.view.column)
     ]
-    columns = _columns_that_fit(run.view.column, cells, width - begin)
-    at = {i: begin + sum(cells[other] + GAP for other in columns if other < i) for i in columns}
-    lines = [_heading(run, at)]
+    columns = _columns_that_fit(run.view.column, widths, width - first_offset)
+    offsets = {i: first_offset + sum(widths[other] + GAP for other in columns if other < i) for i in columns}
+    lines = [_heading(run, offsets)]
     for name in names:
-        worst = {style for _, style in texts[name]}
+        styles = {style for _, style in texts[name]}
         glyph = (
             process_glyph(run.processes[name], run, ascii=ui.ascii)
-            if of_processes and name in run.processes
+            if rows_are_processes and name in run.processes
             else (" ", "")
         )
-        if name in named and not {"bad", "warn"} & worst and not of_processes:
-            glyph, worst = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
-        spans: list[Span] = [glyph, (_truncate_name(name), "bad" if "bad" in worst else "")]
-        for i, column_at in at.items():
-            pad(spans, column_at)
+        if name in named and not {"bad", "warn"} & styles and not rows_are_processes:
+            glyph, styles = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
+        spans: list[Span] = [glyph, (_truncate_name(name), "bad" if "bad" in styles else "")]
+        for i, offset in offsets.items():
+            pad(spans, offset)
             spans.append(texts[name][i])
         lines.append(spans)
     if hidden:
@@ -182,21 +188,21 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
     return lines
 
 
-def _texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
+def _cell_texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
     """Map each row to its rendered cells."""
     now_ns = run.ended_ns or run.now_ns
-    texts = {name: [_text(run, name, i, now_ns) for i in range(len(run.view.column))] for name in names}
+    texts = {name: [_cell_text(run, name, i, now_ns) for i in range(len(run.view.column))] for name in names}
     for name in names if run.view.rows == "process" else ():
         texts[name][0] = current_activity(run, name) if name in run.processes else texts[name][0]
     return texts
 
 
-def _columns_that_fit(columns: tuple[Column, ...], cells: list[int], room: int) -> list[int]:
+def _columns_that_fit(columns: tuple[Column, ...], widths: list[int], max_width: int) -> list[int]:
     """Return the indexes of the columns that fit, preferring decisive ones and leaving room to count the rest."""
     kept = list(range(len(columns)))
     while len(kept) > 1:
-        reserved = LEFT_OUT_CELLS if len(kept) < len(columns) else 0
-        if sum(cells[i] + GAP for i in kept) - GAP <= room - reserved:
+        reserved = OMITTED_COUNT_WIDTH if len(kept) < len(columns) else 0
+        if sum(widths[i] + GAP for i in kept) - GAP <= max_width - reserved:
             break
         kept.remove(max(kept, key=lambda i: (not _is_decisive_column(columns[i]), i)))
     return kept
@@ -211,21 +217,23 @@ def _truncate_name(name: str) -> str:
     return name if len(name) <= NAME_CELLS_MAX else "…" + name[1 - NAME_CELLS_MAX :]
 
 
-def _heading(run: RunView, at: dict[int, int]) -> list[Span]:
+def _heading(run: RunView, offsets: dict[int, int]) -> list[Span]:
+    """Render the table's heading. `offsets` maps the index of each visible column to its position in the line."""
     spans: list[Span] = [(f" {run.view.title}", "axis")]
-    for i, column_at in at.items():
-        pad(spans, column_at)
+    for i, offset in offsets.items():
+        pad(spans, offset)
         spans.append((run.view.column[i].title, "axis"))
-    missing = len(run.view.column) - len(at)
+    missing = len(run.view.column) - len(offsets)
     return [*spans, (f"  +{missing}", "dim")] if missing else spans
 
 
-def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
+def _cell_text(run: RunView, name: str, i: int, now_ns: int) -> Span:
+    """Render the value in row `name` and column `i`."""
     cell = run.rows.get(name, {}).get(i)
     column = run.view.column[i]
     if cell is None:
         return "·", "faint"
-    if column.until:  # the open value and its age
+    if column.until:  # such a value is pending until a later record clears it, so show its age
         return (
             ("–", "faint")
             if cell.value is None
@@ -236,17 +244,16 @@ def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
     return f"{value_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style
 
 
-def _select_rows(all_names: list[str], both: list[RunView], room: int) -> list[str]:
+def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> list[str]:
     """Select the rows to show, in their original order, leaving one line to count the omitted ones.
 
-    Priority: red, named by a violation, different between the sides, with an open value, green (unless only one run is
-    in progress), most recently changed.
+    Rows are preferred in this order: red, named by a violation, different between the sides, with a pending value,
+    green (unless only one run is in progress), most recently changed.
     """
-    if len(all_names) <= room:
+    if len(all_names) <= height:
         return all_names
-    active = [
-        side_run for side_run in both if not side_run.over
-    ] or both  # ignore a finished run while another is in progress
+    # Ignore a finished run while another is in progress.
+    active = [side_run for side_run in all_runs if not side_run.over] or all_runs
     cells = {
         name: [(side_run, cell) for side_run in active for cell in side_run.rows.get(name, {}).values()]
         for name in all_names
@@ -254,14 +261,16 @@ def _select_rows(all_names: list[str], both: list[RunView], room: int) -> list[s
     newest = {
         name: max((cell.at_ns - side_run.went_ns for side_run, cell in cells[name]), default=0) for name in all_names
     }
-    bad = {name for name in all_names for side_run in both if _has_style(side_run, name, "bad")}
-    named = {name for side_run in both for name in _named_by_verdict(side_run)}
-    differing = {name for name in all_names if _differs_between_sides(both, name)}
-    still_open = {name for name in all_names for side_run in both if _has_open_value(side_run, name)}
-    good = {name for name in all_names for side_run in both if active == both and _has_style(side_run, name, "good")}
-    decisive = (bad, named, differing, still_open, good)
-    wanted = sorted(all_names, key=lambda name: (*(name not in group for group in decisive), -newest[name]))
-    kept = frozenset(wanted[: max(0, room - 1)])
+    bad = {name for name in all_names for side_run in all_runs if _has_style(side_run, name, "bad")}
+    named = {name for side_run in all_runs for name in _named_by_verdict(side_run)}
+    differing = {name for name in all_names if _differs_between_sides(all_runs, name)}
+    pending = {name for name in all_names for side_run in all_runs if _has_pending_value(side_run, name)}
+    good = {
+        name for name in all_names for side_run in all_runs if active == all_runs and _has_style(side_run, name, "good")
+    }
+    priority_groups = (bad, named, differing, pending, good)
+    by_priority = sorted(all_names, key=lambda name: (*(name not in group for group in priority_groups), -newest[name]))
+    kept = frozenset(by_priority[: max(0, height - 1)])
     return [name for name in all_names if name in kept]
 
 
@@ -276,7 +285,7 @@ def _named_by_verdict(run: RunView) -> frozenset[str]:
     return frozenset(filter(None, rows))
 
 
-def _has_open_value(run: RunView, name: str) -> bool:
+def _has_pending_value(run: RunView, name: str) -> bool:
     """Return whether a row has a value in an `until` column that has not been cleared yet."""
     cells = run.rows.get(name, {})
     return any(
@@ -285,11 +294,11 @@ def _has_open_value(run: RunView, name: str) -> bool:
     )
 
 
-def _differs_between_sides(both: list[RunView], name: str) -> bool:
+def _differs_between_sides(all_runs: list[RunView], name: str) -> bool:
     """Return whether a row's values rank differently in two runs that both have verdicts."""
-    if len(both) < 2 or any(run.outcome is None for run in both):
+    if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
-    return any(len({rank_of_cell(run, name, i) for run in both}) > 1 for i in range(len(both[0].view.column)))
+    return any(len({rank_of_cell(run, name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column)))
 
 
 def _has_style(run: RunView, name: str, style: str) -> bool:
@@ -297,7 +306,7 @@ def _has_style(run: RunView, name: str, style: str) -> bool:
     return any(glyph_and_style(run, name, i)[1] == style for i in run.rows.get(name, {}))
 
 
-def _counts(run: RunView) -> list[list[Span]]:
+def _record_counts(run: RunView) -> list[list[Span]]:
     """Render the record counts by kind, for an incident that defines no table or diagram."""
     counts = sorted((key, count) for key, count in run.counts.items() if not key.startswith("trace/"))
     return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]

@@ -1,11 +1,13 @@
 """Text and glyphs for the state of runs and processes, shared by the incident panes.
 
-A run in progress shows only its elapsed time, never a provisional verdict.
+A side is a variant of the incident: "broken", or "canonical" for the fixed one. A run in progress shows only its
+elapsed time, never a provisional verdict.
 """
 
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 from scenarios.watch.run_view import FaultSeen, ProcessSeen, RunView
 from tui.modes.incidents.view import IncidentView
@@ -21,18 +23,20 @@ PHASES = {
     "waiting": "ready",
     "ending": "checking records",
 }
-CHANGED = "*"  # marks a setting that differs from the spec
-# Display names of the sides.
+CHANGED_MARK = "*"  # marks a setting that differs from the spec
 NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
 _NUMBERED = re.compile(r"[a-z]+\d+")
-# process state -> the node state whose glyph and style it uses
-_NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "gone": "dead", "left": "learner"}
+# Maps each result of `display_state` to the lab's node state whose glyph and style it borrows.
+_NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "down": "dead", "exited": "learner"}
 
 
 def run_state_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
-    """Describe a run's state: "FAIL  10 violations", "running 9 of about 21 s", "not run yet"."""
+    """Return the text and style of a run's state: "FAIL  10 violations", "running 9 of about 21 s", "not run yet".
+
+    For a run in progress, the text starts with `verb`, and `compact` shortens it to "running 9/~21 s".
+    """
     run = view.runs.get(side)
-    if side in view.waiting:
+    if side in view.queued_sides:
         return "queued", "dim"
     if run is None:
         return ("starting", "dim") if side in view.going else ("not run yet", "dim")
@@ -40,7 +44,7 @@ def run_state_text(view: IncidentView, side: str, verb: str = "running", *, comp
         return _verdict_text(run)
     if run.lost:
         return "ended without a verdict", "bad"
-    if run.asks:
+    if run.asks:  # a manual run that is waiting for the user to choose a fault
         return f"FROZEN {run.stood_ns // 1_000_000_000} s", "warn"
     return (
         _progress_text(view, side, verb, compact=compact) if run.phase == "running" else PHASES[run.phase]
@@ -69,21 +73,23 @@ def short_run_state(view: IncidentView, side: str, verb: str = "running", *, com
     return text, style
 
 
-def differing_toggles(view: IncidentView, side: str) -> list[tuple[str, str, str]]:
-    """Return (name, value, style) for each setting that differs between the variants or from its default."""
-    values = view.shown_settings(side)
-    differing: list[tuple[str, str, str]] = []
-    for toggle in view.toggles:
-        changed = values.get(toggle.name) != getattr(toggle, side)
-        if changed or toggle.broken != toggle.canonical:
-            differing.append(
-                (
-                    toggle.name,
-                    f"{values.get(toggle.name, '')}{CHANGED if changed else ''}",
-                    "warn" if changed else "dim",
-                )
-            )
-    return differing
+class SettingLabel(NamedTuple):
+    """A setting's value in one run. `is_changed` is true if the user changed it from the variant's default."""
+
+    name: str
+    value: str
+    is_changed: bool
+
+
+def notable_settings(view: IncidentView, side: str) -> list[SettingLabel]:
+    """Return the settings of a side's displayed run that differ between the variants or that the user changed."""
+    values = view.shown_values(side)
+    labels: list[SettingLabel] = []
+    for setting in view.settings:
+        is_changed = values.get(setting.name) != setting.default(side)
+        if is_changed or setting.broken != setting.fixed:
+            labels.append(SettingLabel(setting.name, values.get(setting.name, ""), is_changed))
+    return labels
 
 
 def _verdict_text(run: RunView) -> Span:
@@ -98,24 +104,28 @@ def elapsed_us(run: RunView) -> int:
     return int(run.workload_elapsed_s * 1e6)
 
 
-def state_of(process: ProcessSeen, run: RunView) -> str:
-    """Return a process's display state. "left" means that it exited by itself or at the end of the run."""
+def display_state(process: ProcessSeen, run: RunView) -> str:
+    """Return the state to display for a process: "waiting" (not started), "up", "paused", "down" or "exited".
+
+    The runner reports every process that has ended as "gone". Such a process is "down" if a signal killed it during
+    the workload, and "exited" if it ended by itself or when the run shut down.
+    """
     if process.state != "gone":
-        return "left" if run.lost else process.state  # an aborted run stops all its processes
-    with_the_run = bool(run.ended_ns and process.spans and process.spans[-1].from_ns >= run.ended_ns)
-    return "left" if process.status >= 0 or with_the_run else "gone"
+        return "exited" if run.lost else process.state  # an aborted run stops all its processes
+    ended_with_run = bool(run.ended_ns and process.spans and process.spans[-1].from_ns >= run.ended_ns)
+    return "exited" if process.status >= 0 or ended_with_run else "down"
 
 
 def process_glyph(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
     """Return the glyph and style for a process's state."""
-    node_state = _NODE_STATE_SHOWN[state_of(process, run)]
+    node_state = _NODE_STATE_SHOWN[display_state(process, run)]
     shape, plain, _ = SHAPES[node_state]
     return plain if ascii else shape, node_state
 
 
 def letter_of(process: ProcessSeen, run: RunView) -> str:
     """Return the state letter beside a process's glyph: "Z" paused, "X" down, "." exited, "…" not started."""
-    return {"waiting": "…", "up": "", "paused": "Z", "gone": "X", "left": "."}[state_of(process, run)]
+    return {"waiting": "…", "up": "", "paused": "Z", "down": "X", "exited": "."}[display_state(process, run)]
 
 
 def proxied_processes(process: ProcessSeen) -> str:
@@ -124,7 +134,10 @@ def proxied_processes(process: ProcessSeen) -> str:
 
 
 def effective_target(run: RunView, fault: FaultSeen) -> str:
-    """Return a fault's target without group members that exist only under other settings."""
+    """Return a fault's target without the processes that this run does not have.
+
+    A spec can target "kv4 kv5" although a setting reduces the cluster to four members. The result is then "kv4".
+    """
     words = [word for word in fault.target.split() if word in run.processes or not _NUMBERED.fullmatch(word)]
     return " ".join(words) if any(word in run.processes for word in words) else fault.target
 

@@ -1,4 +1,6 @@
-"""The rack diagram, and server labels with process state, current activity and recorded values.
+"""A run diagram that groups servers by rack, and the server labels that it shares with the ring diagram and the table.
+
+A label shows the server's process state and its current activity, which is the first column of the run's table.
 
 The process state from the runner takes precedence over the process's own records. Activity that a process reported
 before its latest restart is ignored.
@@ -8,7 +10,7 @@ from __future__ import annotations
 
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import ProcessSeen, RunView
-from tui.modes.incidents.panes.run_status import process_glyph, state_of
+from tui.modes.incidents.panes.run_status import display_state, process_glyph
 from tui.modes.incidents.panes.values import style_of
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
@@ -17,12 +19,12 @@ from tui.widgets.drawing.spans import clip, duration, pad
 GAP = 1
 
 
-def racks(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
+def racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
     """Render racks side by side, with each server's values below its name if there is room."""
     servers_by_rack = run.view.racks
-    cells = (width - 1) // len(servers_by_rack)
+    rack_width = (width - 1) // len(servers_by_rack)
     servers_max = max(map(len, servers_by_rack.values()))
-    lines_per_server = 2 if room > 2 * servers_max else 1
+    lines_per_server = 2 if height > 2 * servers_max else 1
     lines: list[list[Span]] = [[] for _ in range(1 + lines_per_server * servers_max)]
     for number, (rack, names) in enumerate(servers_by_rack.items()):
         column = [
@@ -34,8 +36,8 @@ def racks(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
             ),
         ]
         for line, spans in zip(lines, column, strict=False):
-            pad(line, 1 + number * cells)
-            line += clip(spans, cells - GAP)
+            pad(line, 1 + number * rack_width)
+            line += clip(spans, rack_width - GAP)
     return lines
 
 
@@ -44,12 +46,13 @@ def _values_below_name(run: RunView, name: str) -> list[Span]:
 
 
 def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
+    """Render a server's state glyph, name and current activity."""
     process = run.processes.get(name, ProcessSeen(name))
-    chosen = name == ui.of(IncidentState).process
+    is_selected = name == ui.of(IncidentState).process
     activity = current_activity(run, name)
     return [
         process_glyph(process, run, ascii=ui.ascii),
-        (name, "title+cursor" if chosen else "title"),
+        (name, "title+cursor" if is_selected else "title"),
         *([(" ", ""), activity] if activity[0] else []),
     ]
 
@@ -60,10 +63,10 @@ def current_activity(run: RunView, name: str) -> Span:
     if process is None or not process.spans:
         return "", ""
     since = duration((max(run.ended_ns or run.now_ns, process.spans[-1].from_ns) - process.spans[-1].from_ns) // 1_000)
-    match state_of(process, run):
+    match display_state(process, run):
         case "paused":
             return f"paused {since}", "paused"
-        case "gone":
+        case "down":
             return f"down {since}", "dead"
     cell = run.rows.get(name, {}).get(0)
     if cell is None or cell.at_ns < _last_start_ns(process):
@@ -77,15 +80,18 @@ def _last_start_ns(process: ProcessSeen) -> int:
     return max(
         (
             span.from_ns
-            for span, was in zip(process.spans, before, strict=False)
-            if was == "gone" and span.state == "up"
+            for span, previous_state in zip(process.spans, before, strict=False)
+            if previous_state == "gone" and span.state == "up"
         ),
         default=0,
     )
 
 
 def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]]:
-    """Render a server's values from column `first` on. Stage values need no column title."""
+    """Render a server's values from column `first` on, each after its column title.
+
+    A column with `stage` entries holds phrases that explain themselves, so its title is omitted.
+    """
     parts: list[list[Span]] = []
     for i, column in enumerate(run.view.column):
         cell = run.rows.get(name, {}).get(i)

@@ -1,4 +1,4 @@
-"""The status row of the incident screens."""
+"""The status row above the footer of the incident screens: what the keys act on, and the user's last action."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
             ]
         spans.append((f"{variant_name(state.side)} run", "dim"))
         short = ui.last.shortest
-        toggle: list[Span] = [("   setting ", "dim"), (state.toggle or "–", "text")]
-        # otherwise the footer's label for t names the setting
-        if not short or width_of([*spans, *toggle]) + len(f"{LAST_LABEL}{short}") <= width:
-            spans += toggle
+        setting_spans: list[Span] = [("   setting ", "dim"), (state.toggle or "–", "text")]
+        # Omit the setting if the last action needs the space. The footer's label for the t key also names it.
+        if not short or width_of([*spans, *setting_spans]) + len(f"{LAST_LABEL}{short}") <= width:
+            spans += setting_spans
     else:
         spans += [("incident ", "dim"), (state.slug or "–", "text")]
     if not ui.armed:

@@ -1,8 +1,11 @@
-"""Shaded strips that show how full each part of an array is, one strip per row.
+"""A run diagram that draws a process's array of counters, such as a Count-Min sketch, as a strip of shaded cells.
+
+The diagram is the run's table, whose last column (`strip = true` in the incident spec) holds the array. A darker cell
+is a fuller counter. The process can also highlight entries, which are drawn as `MARK`.
 
 Invariants:
 - All strips share one scale and wrap over the same number of lines.
-- A terminal cell that covers several entries shows their maximum, or the mark if any of them is marked.
+- A terminal cell that covers several entries shows their maximum, or `MARK` if any of them is highlighted.
 """
 
 from __future__ import annotations
@@ -25,47 +28,51 @@ GAP = 2
 STRIP_CELLS_MIN = 8
 
 
-def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
-    """Render a heading, then each row's other columns with its strip beside them."""
+def rows(run: RunView, width: int, height: int) -> list[list[Span]]:
+    """Render a heading, then each table row: its name, its ordinary columns and its strip."""
     all_names = sorted(run.rows, key=lambda name: (len(name), name))
-    hidden = len(all_names) - room + 2 if len(all_names) > room - 1 else 0
+    hidden = len(all_names) - height + 2 if len(all_names) > height - 1 else 0
     names = all_names[: max(0, len(all_names) - hidden)]
     if not names:
         return []
     column = run.view.column[-1]
     last = len(run.view.column) - 1
-    strips = {name: _strip(run, name, last) for name in names}
+    strips = {name: _decode_strip(run, name, last) for name in names}
     texts = {name: [_text(run, name, i) for i in range(last)] for name in names}
     starts = [1 + GAP + max(len(run.view.title), *map(len, names))]
     for i in range(last):
         starts.append(
             starts[-1] + GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
         )
-    places = max(STRIP_CELLS_MIN, width - starts[-1] - 1)
+    cells_per_line = max(STRIP_CELLS_MIN, width - starts[-1] - 1)
     longest = max([1, *(len(strip.levels) for strip in strips.values())])
-    lines_per_strip = min((room - 1 - (hidden > 0)) // len(names), -(-longest // places))
-    pooled = -(-longest // (places * lines_per_strip))
-    places = -(-longest // (pooled * lines_per_strip))  # spread the longest strip evenly over its lines
+    lines_per_strip = min((height - 1 - (hidden > 0)) // len(names), -(-longest // cells_per_line))
+    entries_per_cell = -(-longest // (cells_per_line * lines_per_strip))
+    cells_per_line = -(
+        -longest // (entries_per_cell * lines_per_strip)
+    )  # spread the longest strip evenly over its lines
     lines = [
         _in_columns(
             starts, [(run.view.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view.column)]
         )
     ]
-    if pooled > 1:
-        long = f", max of {pooled}"
-        short = f" 1:{pooled}"
+    if entries_per_cell > 1:
+        long = f", max of {entries_per_cell}"
+        short = f" 1:{entries_per_cell}"
         lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
     for name in names:
-        cells = _strip_cells(column, strips[name], pooled)
-        lines.append([*_in_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:places])])
+        cells = _strip_cells(column, strips[name], entries_per_cell)
+        lines.append(
+            [*_in_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:cells_per_line])]
+        )
         lines += [
-            [(" " * starts[-1], ""), *_merge_spans(cells[at : at + places])]
-            for at in range(places, places * lines_per_strip, places)
+            [(" " * starts[-1], ""), *_merge_spans(cells[start : start + cells_per_line])]
+            for start in range(cells_per_line, cells_per_line * lines_per_strip, cells_per_line)
         ]
     return [*lines, [(f" … {hidden} more", "dim")]] if hidden else lines
 
 
-def _strip(run: RunView, name: str, i: int) -> Strip:
+def _decode_strip(run: RunView, name: str, i: int) -> Strip:
     """Decode a row's strip. Return an empty strip if the value is missing or invalid."""
     cell = run.rows.get(name, {}).get(i)
     try:
@@ -81,6 +88,7 @@ def _text(run: RunView, name: str, i: int) -> Span:
 
 
 def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
+    """Lay out one line: the first span at the left edge, and each further span at its offset in `starts`."""
     line: list[Span] = [(" ", ""), spans[0]]
     for start, span in zip(starts, spans[1:], strict=True):
         pad(line, start)
@@ -88,16 +96,16 @@ def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
     return line
 
 
-def _strip_cells(column: Column, strip: Strip, pooled: int) -> list[Span]:
-    """Render a strip with `pooled` entries per terminal cell."""
-    marked = {at // pooled for at in strip.marked}
+def _strip_cells(column: Column, strip: Strip, entries_per_cell: int) -> list[Span]:
+    """Render a strip with `entries_per_cell` array entries in each terminal cell."""
+    marked = {start // entries_per_cell for start in strip.marked}
     used = len(strip.levels) if strip.used is None else strip.used
     cells: list[Span] = []
-    for place, at in enumerate(range(0, len(strip.levels), pooled)):
-        level = max(strip.levels[at : at + pooled])
-        if place in marked:
+    for cell_index, start in enumerate(range(0, len(strip.levels), entries_per_cell)):
+        level = max(strip.levels[start : start + entries_per_cell])
+        if cell_index in marked:
             cells.append((MARK, "marked+cursor"))
-        elif at >= used:
+        elif start >= used:
             cells.append((SHADES[0], "faint"))
         else:
             cells.append((SHADES[int(level)], "bad" if evaluate_test(column.bad, level) else "accent"))
@@ -105,4 +113,5 @@ def _strip_cells(column: Column, strip: Strip, pooled: int) -> list[Span]:
 
 
 def _merge_spans(cells: Sequence[Span]) -> list[Span]:
+    """Merge adjacent cells that have the same style."""
     return [("".join(glyph for glyph, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])]

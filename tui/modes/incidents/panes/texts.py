@@ -1,4 +1,4 @@
-"""The live texts of collaborative editors, stacked, with their differences in reverse video.
+"""A run diagram for collaborative editing incidents: each editor's copy of the text, with differences in reverse video.
 
 Texts are compared word by word first, so an inserted word does not mark the rest as different. If the texts do not fit,
 all are scrolled to the line where they diverge.
@@ -17,33 +17,33 @@ from tui.modes.incidents.panes.run_status import process_glyph
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import width_of
 
-WIDTH_LEAST = 30
-LINES_LEAST = 2  # per editor, including its title
+MIN_WIDTH = 30
+MIN_LINES = 2  # per editor, including its title
 _WORD = re.compile(r"\S*\s*")
 Range = tuple[int, int]
 
 
-def rows(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Render all editors. `room` must allow `LINES_LEAST` lines for each."""
+def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
+    """Render all editors. `height` must allow `MIN_LINES` lines for each."""
     column = [column.title for column in run.view.column].index(run.view.texts)
     cells = {name: run.rows[name].get(column) for name in run.processes if name in run.rows}
     texts = {name: str(cell.value) for name, cell in cells.items() if cell is not None}
-    lines_each, spare = divmod(room, max(1, len(texts)))
+    lines_each, spare = divmod(height, max(1, len(texts)))
     ranges = {name: _line_ranges(text, width - 3) for name, text in texts.items()}
     first = _first_visible_line(texts, ranges, lines_each - 1) if len({*texts.values()}) > 1 else 0
     lines: list[list[Span]] = []
     for number, (name, text) in enumerate(texts.items()):
         others = [other for other_name, other in texts.items() if other_name != name]
-        height = lines_each + (number < spare) - 1
-        lines += [_title(run, ui, name, column, width, alike=all(other == text for other in others))]
-        lines += _lines_of_text(text, differing_characters(text, others), ranges[name][first:], height)
+        text_height = lines_each + (number < spare) - 1
+        lines += [_title(run, ui, name, column, width, is_in_sync=all(other == text for other in others))]
+        lines += _lines_of_text(text, differing_characters(text, others), ranges[name][first:], text_height)
     return lines
 
 
-def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, alike: bool) -> list[Span]:
+def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, is_in_sync: bool) -> list[Span]:
     """Render an editor's name and sync state, followed by the metrics that fit completely."""
     spans: list[Span] = [process_glyph(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
-    spans.append(("✓ in sync", "good") if alike else ("differs", "warn"))
+    spans.append(("✓ in sync", "good") if is_in_sync else ("differs", "warn"))
     for i, cell in sorted(run.rows[name].items()):
         metric = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (format_cell(cell.value), "")]
         is_text = i == column or read_measure(run.view.column[i])[0] == "words"
@@ -52,21 +52,21 @@ def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, ali
     return spans
 
 
-def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], height: int) -> int:
+def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], text_height: int) -> int:
     """Return the first line to show. All texts wrap identically until they diverge, so any one of them will do."""
     divergence, _ = common_affix_lengths(min(texts.values()), max(texts.values()))
-    within = sum(end <= divergence for _, end in next(iter(ranges.values())))
-    return max(0, min(within, max(map(len, ranges.values())) - height))
+    divergence_line = sum(end <= divergence for _, end in next(iter(ranges.values())))
+    return max(0, min(divergence_line, max(map(len, ranges.values())) - text_height))
 
 
-def _lines_of_text(text: str, different: list[bool], ranges: list[Range], height: int) -> list[list[Span]]:
-    """Render exactly `height` lines, so that the content below does not move."""
+def _lines_of_text(text: str, different: list[bool], ranges: list[Range], text_height: int) -> list[list[Span]]:
+    """Render exactly `text_height` lines, so that the content below does not move."""
     lines: list[list[Span]] = [
-        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in ranges[:height]
+        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in ranges[:text_height]
     ]
-    if lines and height < len(ranges):
+    if lines and text_height < len(ranges):
         lines[-1].append(("…", "dim"))
-    return [*lines, *([] for _ in range(height - len(lines)))]
+    return [*lines, *([] for _ in range(text_height - len(lines)))]
 
 
 def _line_ranges(text: str, width: int) -> list[Range]:
@@ -82,12 +82,13 @@ def _line_ranges(text: str, width: int) -> list[Range]:
 
 
 def spans_with_differences(text: str, different: list[bool], begin: int, end: int) -> list[Span]:
+    """Render `text[begin:end]`, with the characters flagged in `different` in reverse video."""
     spans: list[Span] = []
-    at = begin
-    while at < end:
-        until = next((i for i in range(at, end) if different[i] != different[at]), end)
-        spans.append((text[at:until], "caret" if different[at] else ""))
-        at = until
+    start = begin
+    while start < end:
+        until = next((i for i in range(start, end) if different[i] != different[start]), end)
+        spans.append((text[start:until], "caret" if different[start] else ""))
+        start = until
     return spans
 
 
@@ -103,24 +104,26 @@ def differing_characters(text: str, others: list[str]) -> list[bool]:
 @lru_cache(maxsize=64)
 def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
     """Return the ranges of `text` that `other` lacks."""
-    mine = _WORD.findall(text)
-    theirs = _WORD.findall(other)
+    words = _WORD.findall(text)
+    other_words = _WORD.findall(other)
     starts = [0]
-    for word in mine:
+    for word in words:
         starts.append(starts[-1] + len(word))
     found = []
     for opcode, first, last, other_first, other_last in SequenceMatcher(
-        None, mine, theirs, autojunk=False
+        None, words, other_words, autojunk=False
     ).get_opcodes():
         if opcode in ("replace", "delete"):
-            before, after = common_affix_lengths("".join(mine[first:last]), "".join(theirs[other_first:other_last]))
+            before, after = common_affix_lengths(
+                "".join(words[first:last]), "".join(other_words[other_first:other_last])
+            )
             found.append((starts[first] + before, starts[last] - after))
     return tuple(found)
 
 
 def common_affix_lengths(one: str, other: str) -> tuple[int, int]:
     """Return the lengths of the common prefix and of the common suffix of the remainder."""
-    least = min(len(one), len(other))
-    before = next((i for i in range(least) if one[i] != other[i]), least)
-    after = next((i for i in range(least - before) if one[-1 - i] != other[-1 - i]), least - before)
+    shortest = min(len(one), len(other))
+    before = next((i for i in range(shortest) if one[i] != other[i]), shortest)
+    after = next((i for i in range(shortest - before) if one[-1 - i] != other[-1 - i]), shortest - before)
     return before, after

@@ -1,8 +1,11 @@
-"""A diagram with one tile per column and one glyph per row, at the same position in every tile and on both sides.
+"""A run diagram for a table with too many rows to list, such as 100 keys on three replicas.
 
-A glyph is ✖ or ✓ if the column ranks the value, the value's first letter otherwise, or a dot if there is no value. If
-rows outnumber positions, each position shows the worst of several rows and the title notes it (`1:4`). A tile named
-after a server also shows that process's state.
+Each column of the table becomes a tile, a grid with one glyph per row. A row has the same position in every tile, and
+in both the broken and the fixed run. Its glyph is ✖ or ✓ if the value meets the spec's `bad` or `good` condition, a dot
+if there is no value, and otherwise the value's first letter.
+
+If the rows do not fit, each glyph shows the worst of several rows and the title notes the ratio (`1:4`). A tile named
+after a server also shows the state of that process.
 """
 
 from __future__ import annotations
@@ -17,34 +20,37 @@ from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, pad, width_of
 
 # Minimum size of a tile.
-WIDTH_LEAST = 10
-HEIGHT_LEAST = 3
+MIN_WIDTH = 10
+MIN_HEIGHT = 3
 GAP = 2
 STYLE_PRIORITY = ("bad", "good", "")
 
 
-def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Render the title line and the tiles, aligned across the runs in `both`."""
-    row_names = list(dict.fromkeys(name for side_run in both for name in side_run.rows))
+def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:
+    """Render the title line and the tiles, aligned across `all_runs`."""
+    row_names = list(dict.fromkeys(name for side_run in all_runs for name in side_run.rows))
     count = len(run.view.column)
-    height = room - 1
+    grid_height = height - 1
     # Narrow the gap if that gives every row its own position.
-    gap = next((gap for gap in (GAP, 1) if len(row_names) <= _tile_width(width, count, gap) * height), GAP)
-    cells = _tile_width(width, count, gap)
-    wide = 2 if -(-len(row_names) // (cells // 2)) <= height else 1  # space the glyphs out if there is room
-    across = cells // wide
-    pooled = -(-len(row_names) // (across * height)) or 1
-    places = [row_names[i : i + pooled] for i in range(0, len(row_names), pooled)]
-    titles = _titles(run, row_names, ui, pooled, cells)
-    lines: list[list[Span]] = [[] for _ in range(1 + -(-len(places) // across))]
+    gap = next((gap for gap in (GAP, 1) if len(row_names) <= _tile_width(width, count, gap) * grid_height), GAP)
+    tile_width = _tile_width(width, count, gap)
+    glyph_width = (
+        2 if -(-len(row_names) // (tile_width // 2)) <= grid_height else 1
+    )  # space the glyphs out if there is room
+    glyphs_per_line = tile_width // glyph_width
+    rows_per_glyph = -(-len(row_names) // (glyphs_per_line * grid_height)) or 1
+    row_groups = [row_names[i : i + rows_per_glyph] for i in range(0, len(row_names), rows_per_glyph)]
+    titles = _titles(run, row_names, ui, rows_per_glyph, tile_width)
+    lines: list[list[Span]] = [[] for _ in range(1 + -(-len(row_groups) // glyphs_per_line))]
     for i in range(count):
         tile = [titles[i]]
         tile += [
-            [_glyph(run, names, i, wide) for names in places[at : at + across]] for at in range(0, len(places), across)
+            [_glyph(run, names, i, glyph_width) for names in row_groups[start : start + glyphs_per_line]]
+            for start in range(0, len(row_groups), glyphs_per_line)
         ]
         for line, spans in zip(lines, tile, strict=True):
-            pad(line, 1 + i * (cells + gap))
-            line += clip(spans, cells)
+            pad(line, 1 + i * (tile_width + gap))
+            line += clip(spans, tile_width)
     return lines
 
 
@@ -53,17 +59,19 @@ def _tile_width(width: int, count: int, gap: int) -> int:
     return (width - 1 - gap * (count - 1)) // count
 
 
-def _titles(run: RunView, row_names: Sequence[str], ui: UiState, pooled: int, cells: int) -> list[list[Span]]:
-    """Render the titles with a pooling note, using the short note everywhere unless the long one fits in all tiles."""
+def _titles(
+    run: RunView, row_names: Sequence[str], ui: UiState, rows_per_glyph: int, tile_width: int
+) -> list[list[Span]]:
+    """Render the tile titles. If a glyph covers several rows, add "worst of 4", or "1:4" if that does not fit."""
     titles = [_title(run, row_names, i, ui) for i in range(len(run.view.column))]
     # Omit a count that would be truncated.
-    titles = [title if width_of(title) <= cells else title[:-1] for title in titles]
-    if pooled == 1:
+    titles = [title if width_of(title) <= tile_width else title[:-1] for title in titles]
+    if rows_per_glyph == 1:
         return titles
-    long = f" worst of {pooled}"
-    short = f" 1:{pooled}"
-    note = long if all(width_of(title) + len(long) <= cells for title in titles) else short
-    return [[*title, (note, "dim")] if width_of(title) + len(note) <= cells else title for title in titles]
+    long = f" worst of {rows_per_glyph}"
+    short = f" 1:{rows_per_glyph}"
+    note = long if all(width_of(title) + len(long) <= tile_width for title in titles) else short
+    return [[*title, (note, "dim")] if width_of(title) + len(note) <= tile_width else title for title in titles]
 
 
 def _title(run: RunView, row_names: Sequence[str], i: int, ui: UiState) -> list[Span]:
@@ -81,10 +89,14 @@ def _value(run: RunView, name: str, i: int) -> object:
     return cell.value if cell is not None and cell.value != "" else None
 
 
-def _glyph(run: RunView, names: Sequence[str], i: int, wide: int) -> Span:
+def _glyph(run: RunView, names: Sequence[str], i: int, glyph_width: int) -> Span:
     """Return the glyph for a group of rows. A bad value takes priority, then a missing one."""
     candidates = [(*glyph_and_style(run, name, i), _value(run, name, i)) for name in names]
     glyph, style, value = next((candidate for candidate in candidates if candidate[1] == "bad"), None) or min(
         candidates, key=lambda candidate: candidate[2] is not None
     )
-    return ("·".ljust(wide), "faint") if value is None else ((glyph or format_cell(value)[:1]).ljust(wide), style)
+    return (
+        ("·".ljust(glyph_width), "faint")
+        if value is None
+        else ((glyph or format_cell(value)[:1]).ljust(glyph_width), style)
+    )

@@ -1,10 +1,10 @@
-"""The timeline pane: lanes for the faults, the vulnerable window and each process.
+"""The timeline pane of an incident run: one horizontal lane for each fault, the vulnerable window and each process.
 
 The vulnerable window is the interval, defined in the incident spec, in which a fault triggers the bug.
 
 Invariants:
 - A process lane shows the state reported by the runner (up, paused or down), with marks for the process's records.
-- Both sides share one time scale.
+- The broken and fixed runs (the two sides) share one time axis.
 - If not all lanes fit, processes without events on either side are hidden first, and those with bad values last.
 """
 
@@ -29,15 +29,15 @@ from tui.widgets.drawing.spans import count, duration, fit, pad, width_of
 LABEL_CELLS = 23
 NAME_CELLS = 10
 PID_CELLS = LABEL_CELLS - NAME_CELLS - 5
-BOTH_SIDES_CELLS_MIN = 104  # cells; below that only the chosen side
-HORIZON_NS = 4_000_000_000  # minimum time span of a lane
+BOTH_SIDES_CELLS_MIN = 104  # a narrower pane shows only the selected side
+TIME_SPAN_MIN_NS = 4_000_000_000  # the shortest time that the axis covers
 FAULT_LANES_MAX = 3
-STEPS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
-TICK_CELLS = 8
-ABBREVIATION_MIN = 3  # letters
-YOURS = " (you)"
-MANUAL_LABEL_CELLS = LABEL_CELLS - 1 - len(YOURS)
-TRACE_ROWS_MIN = 3  # rows
+TICK_INTERVALS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
+TICK_CELLS = 8  # minimum distance between two axis labels
+ABBREVIATION_MIN = 3  # letters that an abbreviated process name keeps
+MANUAL_SUFFIX = " (you)"
+MANUAL_LABEL_CELLS = LABEL_CELLS - 1 - len(MANUAL_SUFFIX)
+TRACE_ROWS_MIN = 3  # free rows that are needed to list the selected process's trace events
 LANES_MIN = 3  # process lanes that take priority over the window lane
 # Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
 LEGEND = (
@@ -51,7 +51,7 @@ LEGEND = (
     ("○", "learner", "exited"),
     ("◌", "starting", "not started"),
 )
-LANE_SYMBOLS = 6  # the leading entries, which also occur in the demo's timeline
+DEMO_LEGEND_ENTRIES = 6  # the leading entries of `LEGEND`, which also occur in the demo's timeline
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -61,15 +61,15 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not sides:
         return fit([[(" no runs yet", "dim")]], width, height)
     runs = [view.runs[side] for side in sides]
-    horizon = horizon_ns(runs)
+    span_ns = time_span_ns(runs)
     priorities = _lane_priorities(runs)
     if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
         side = state.side if state.side in sides else sides[0]
         return fit(
-            _lines_of_side(view.runs[side], side, ui, width, height, horizon, priorities), width, height, ascii=ui.ascii
+            _lines_of_side(view.runs[side], side, ui, width, height, span_ns, priorities), width, height, ascii=ui.ascii
         )
     half = (width - 1) // 2
-    left, right = (_lines_of_side(view.runs[side], side, ui, half, height, horizon, priorities) for side in SIDES)
+    left, right = (_lines_of_side(view.runs[side], side, ui, half, height, span_ns, priorities) for side in SIDES)
     lines: list[list[Span]] = []
     for i in range(min(height, max(len(left), len(right)))):
         spans = list(fit([left[i]], half, 1)[0]) if i < len(left) else []
@@ -98,25 +98,25 @@ def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
     return priorities | dict.fromkeys(bad, 0)
 
 
-def horizon_ns(runs: Iterable[RunView]) -> int:
-    """Return the time span that the lanes of these runs share."""
-    return max([HORIZON_NS, *(elapsed_us(run) * 1_000 * (105 if run.over else 120) // 100 for run in runs)])
+def time_span_ns(runs: Iterable[RunView]) -> int:
+    """Return the time that the axis of these runs covers, with a margin into which a running workload can grow."""
+    return max([TIME_SPAN_MIN_NS, *(elapsed_us(run) * 1_000 * (105 if run.over else 120) // 100 for run in runs)])
 
 
-class Scale:
+class TimeAxis:
     """Maps a run's timestamps to the cells of a lane."""
 
-    def __init__(self, run: RunView, cells: int, horizon_ns: int) -> None:
-        self.zero_ns = run.went_ns or min(
+    def __init__(self, run: RunView, cells: int, span_ns: int) -> None:
+        self.start_ns = run.went_ns or min(
             (span.from_ns for process in run.processes.values() for span in process.spans), default=0
         )
         self.cells = max(1, cells)
-        self.cell_ns = max(1, horizon_ns // self.cells)
-        self.now_ns = max(run.ended_ns or run.now_ns, self.zero_ns)
+        self.cell_ns = max(1, span_ns // self.cells)
+        self.now_ns = max(run.ended_ns or run.now_ns, self.start_ns)
 
-    def place(self, at_ns: int) -> int:
+    def cell_at(self, at_ns: int) -> int:
         """Return the index of the cell that contains `at_ns`, clamped to the lane."""
-        return min(max(0, (at_ns - self.zero_ns) // self.cell_ns), self.cells - 1)
+        return min(max(0, (at_ns - self.start_ns) // self.cell_ns), self.cells - 1)
 
 
 def has_events(run: RunView, process: ProcessSeen) -> bool:
@@ -130,43 +130,45 @@ def has_events(run: RunView, process: ProcessSeen) -> bool:
 
 
 def _lines_of_side(
-    run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, priorities: dict[str, int]
+    run: RunView, side: str, ui: UiState, width: int, height: int, span_ns: int, priorities: dict[str, int]
 ) -> list[list[Span]]:
     """Render one run's time axis, fault lanes, window lane, and as many process lanes as fit."""
     state = ui.of(IncidentState)
-    scale = Scale(run, width - LABEL_CELLS - 1, horizon_ns)
+    axis = TimeAxis(run, width - LABEL_CELLS - 1, span_ns)
     processes = ordered_processes(run)
-    lines = [_axis(side, scale, horizon_ns), *_fault_lanes(run, scale)]
-    window = _window_lane(run, scale)
+    lines = [_axis_labels(side, axis, span_ns), *_fault_lanes(run, axis)]
+    window = _window_lane(run, axis)
     if height - len(lines) - len(window) >= min(LANES_MIN, len(processes)):
         lines += window
-    room = height - len(lines)
-    first = sorted(
+    free_lines = height - len(lines)
+    by_priority = sorted(
         (process.name for process in processes),
         key=lambda name: -1 if name == state.process else priorities.get(name, 2),
     )
-    kept = frozenset(first if len(first) <= room else first[: max(0, room - 1)])
-    chosen = state.process if side == state.side else ""
+    kept = frozenset(by_priority if len(by_priority) <= free_lines else by_priority[: max(0, free_lines - 1)])
+    selected = state.process if side == state.side else ""
     lines += [
-        _lane(run, process, scale, ui, chosen=process.name == chosen) for process in processes if process.name in kept
+        _lane(run, process, axis, ui, is_selected=process.name == selected)
+        for process in processes
+        if process.name in kept
     ]
-    if rest := first[len(kept) :]:
+    if rest := by_priority[len(kept) :]:
         kind = "more" if priorities.keys() & set(rest) else "quiet"
         key_hint = "↑ ↓ to scroll" if ui.zoom else "z to show"
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
     elif side == state.side and state.process in run.processes:
-        lines += _last_traces(run, state.process, scale, height - len(lines))
+        lines += _last_traces(run, state.process, axis, height - len(lines))
     return lines
 
 
-def _last_traces(run: RunView, name: str, scale: Scale, room: int) -> list[list[Span]]:
+def _last_traces(run: RunView, name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
     """Render a process's latest trace events if there is room. A gap between them reveals a pause."""
     marks = [mark for mark in run.marks if mark.process == name]
-    if room < TRACE_ROWS_MIN or not marks:
+    if height < TRACE_ROWS_MIN or not marks:
         return []
     lines: list[list[Span]] = [[(f" {name} trace", "axis")]]
-    for mark in marks[-(room - 1) :]:
-        at_ms = (mark.at_ns - scale.zero_ns) // 1_000_000
+    for mark in marks[-(height - 1) :]:
+        at_ms = (mark.at_ns - axis.start_ns) // 1_000_000
         lines.append([(f" {at_ms / 1_000:8.3f} s  ", "axis"), (f"{mark.event:<22} ", ""), (mark.text, "dim")])
     return lines
 
@@ -188,24 +190,24 @@ def _link_label(ends: tuple[str, ...], cells: int) -> str:
     return _clipped(label, cells)
 
 
-def _axis(side: str, scale: Scale, horizon_ns: int) -> list[Span]:
+def _axis_labels(side: str, axis: TimeAxis, span_ns: int) -> list[Span]:
     spans = _label(NAMES[side], "heading")
-    step_s = next((step for step in STEPS_S if step * 1e9 / scale.cell_ns >= TICK_CELLS), STEPS_S[-1])
-    ticks = int(horizon_ns / (step_s * 1e9))
+    step_s = next((step for step in TICK_INTERVALS_S if step * 1e9 / axis.cell_ns >= TICK_CELLS), TICK_INTERVALS_S[-1])
+    ticks = int(span_ns / (step_s * 1e9))
     for tick in range(ticks + 1):
-        at = LABEL_CELLS + round(tick * step_s * 1e9 / scale.cell_ns)
+        offset = LABEL_CELLS + round(tick * step_s * 1e9 / axis.cell_ns)
         text = f"{tick * step_s:g} s" if tick else "0"
-        if at + len(text) <= LABEL_CELLS + scale.cells and at >= width_of(spans):
-            if at > width_of(spans):
-                pad(spans, at)
+        if offset + len(text) <= LABEL_CELLS + axis.cells and offset >= width_of(spans):
+            if offset > width_of(spans):
+                pad(spans, offset)
             spans.append((text, "axis"))
     return spans
 
 
-def _fault_lanes(run: RunView, scale: Scale) -> list[list[Span]]:
+def _fault_lanes(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     lanes = _faults_by_lane(run)
     shown = lanes[-FAULT_LANES_MAX:]
-    lines = [_fault_lane(run, faults, scale) for faults in shown]
+    lines = [_fault_lane(run, faults, axis) for faults in shown]
     if len(lanes) > len(shown):
         before = sum(len(faults) for faults in lanes[: len(lanes) - len(shown) + 1])
         lines[0] = _label(f"… {before} earlier faults", "dim")
@@ -245,22 +247,25 @@ def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
     return full if len(full) <= cells else _clipped(compact, cells)
 
 
-def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Span]:
+def _fault_lane(run: RunView, faults: list[FaultSeen], axis: TimeAxis) -> list[Span]:
+    """Render one lane of faults: a label, a bar for each fault, and a note if there is space for one."""
     manual = faults[0].step < 0
     # Label manual faults, so that color is not the only signal.
     label = (
-        f"{_lane_name(run, faults, MANUAL_LABEL_CELLS)}{YOURS}" if manual else _lane_name(run, faults, LABEL_CELLS - 1)
+        f"{_lane_name(run, faults, MANUAL_LABEL_CELLS)}{MANUAL_SUFFIX}"
+        if manual
+        else _lane_name(run, faults, LABEL_CELLS - 1)
     )
     spans = _label(label, "accent" if manual else "warn")
-    cells = [" "] * scale.cells
+    cells = [" "] * axis.cells
     for fault in faults:
-        begin = scale.place(fault.landed_ns)
-        end = scale.place(fault.ended_ns or scale.now_ns)
+        begin = axis.cell_at(fault.landed_ns)
+        end = axis.cell_at(fault.ended_ns or axis.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     bars = "".join(cells).rstrip()
     begin = len(bars) - len(bars.lstrip())
     note = _hits_and_duration(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
-    if note and len(note) + 1 <= scale.cells - len(bars):
+    if note and len(note) + 1 <= axis.cells - len(bars):
         return [*spans, (bars, "warn"), (f" {note}", "dim")]
     if note and len(note) + 1 <= begin:  # before the bar
         return [*spans, (f"{note.rjust(begin - 1)} ", "dim"), (bars.lstrip(), "warn")]
@@ -269,17 +274,18 @@ def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Spa
 
 def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
     """Describe a fault's hit count, duration and position relative to the window."""
-    lasted = (
+    duration_text = (
         duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.landed_ns) // 1_000)
         if fault.ended_ns != fault.landed_ns
         else ""
     )
     return " · ".join(
-        filter(None, (f"×{fault.hits}" if fault.hits else "", lasted, describe_window_position(run, fault)))
+        filter(None, (f"×{fault.hits}" if fault.hits else "", duration_text, describe_window_position(run, fault)))
     )
 
 
-def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
+def _window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
+    """Render the lane of the vulnerable window, or no lines if the incident defines no window."""
     window = run.opened.window if run.opened is not None else None
     if window is None:
         return []
@@ -287,53 +293,54 @@ def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
     windows = windows_of(run)
     if not windows:
         return [[*spans, ("never opened" if run.over else "not open yet", "faint")]]
-    cells = [" "] * scale.cells
-    for opened, closed in windows:
-        begin = scale.place(opened)
-        end = scale.place(closed or scale.now_ns)
+    cells = [" "] * axis.cells
+    for opened_ns, closed_ns in windows:
+        begin = axis.cell_at(opened_ns)
+        end = axis.cell_at(closed_ns or axis.now_ns)
         cells[begin : end + 1] = "━" * (end - begin + 1)
     return [[*spans, ("".join(cells).rstrip(), "accent")]]
 
 
-def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chosen: bool) -> list[Span]:
+def _lane(run: RunView, process: ProcessSeen, axis: TimeAxis, ui: UiState, *, is_selected: bool) -> list[Span]:
+    """Render a process's lane with its label: name, state and PID."""
     glyph, style = process_glyph(process, run, ascii=ui.ascii)
-    highlight = "+cursor" if chosen else ""
+    highlight = "+cursor" if is_selected else ""
     pid_text = str(process.pid) if process.pid and not ui.presenting else ""
     name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
     state = (f"{glyph}{letter_of(process, run):<1} ", style)
-    spans: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else "")]
+    spans: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else "")]
     if process.between:  # a proxy's name is uninformative, so show its link in place of the PID
-        room = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
-        link = _link_label(process.between, room - 1)
-        spans += [(f"{process.name} ", f"title{highlight}"), state, (f"{link:<{room}}", "dim")]
+        link_width = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
+        link = _link_label(process.between, link_width - 1)
+        spans += [(f"{process.name} ", f"title{highlight}"), state, (f"{link:<{link_width}}", "dim")]
     else:
         spans += [(name, f"title{highlight}"), state, (f"{pid_text:<{PID_CELLS}}"[:PID_CELLS], "dim")]
     assert width_of(spans) == LABEL_CELLS, "process and fault lanes must align"
-    return [*spans, *lane_cells(run, process, scale)]
+    return [*spans, *lane_cells(run, process, axis)]
 
 
-def lane_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]:
+def lane_cells(run: RunView, process: ProcessSeen, axis: TimeAxis) -> list[Span]:
     """Render a process lane without its label."""
-    cells = [(" ", "")] * scale.cells
+    cells = [(" ", "")] * axis.cells
     for i, span in enumerate(process.spans):
         if span.state == "gone" and run.phase == "ending" and process.status >= 0:
             continue
-        until_ns = process.spans[i + 1].from_ns if i + 1 < len(process.spans) else scale.now_ns
-        if span.from_ns > scale.now_ns:
+        until_ns = process.spans[i + 1].from_ns if i + 1 < len(process.spans) else axis.now_ns
+        if span.from_ns > axis.now_ns:
             continue
-        begin = scale.place(span.from_ns)
-        end = scale.place(until_ns)
+        begin = axis.cell_at(span.from_ns)
+        end = axis.cell_at(until_ns)
         mark = {"up": ("─", "follower"), "paused": ("‖", "paused"), "gone": (" ", "")}[span.state]
-        for place in range(begin, end + 1):
-            cells[place] = mark
+        for index in range(begin, end + 1):
+            cells[index] = mark
         if span.state == "gone":
             cells[begin] = ("✖", "dead")
     for folder, glyph, style in (("trace", "•", "follower"), ("history", "•", "accent"), ("ledger", "┃", "title")):
         for key, beats in run.beats.items():
             if key.startswith(f"{folder}/{process.name}.jsonl:"):
                 for beat in beats:
-                    if scale.zero_ns <= (beat + 1) * BEAT_NS and beat * BEAT_NS <= scale.now_ns:
-                        cells[scale.place(beat * BEAT_NS)] = (glyph, style)
+                    if axis.start_ns <= (beat + 1) * BEAT_NS and beat * BEAT_NS <= axis.now_ns:
+                        cells[axis.cell_at(beat * BEAT_NS)] = (glyph, style)
     return _merge_spans(cells)
 
 

@@ -1,8 +1,8 @@
-"""Row 1 of the incident screens: the incident, the state of its runs, and the screen tabs."""
+"""The title row of the incident screens: the incident, the state of its broken and fixed runs, and the screen tabs."""
 
 from __future__ import annotations
 
-from tui.modes.incidents.panes.run_status import CHANGED, NAMES, run_state_text, short_run_state
+from tui.modes.incidents.panes.run_status import CHANGED_MARK, NAMES, run_state_text, short_run_state
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -12,16 +12,16 @@ from tui.widgets.tabs import tab_spans, waiting_badge
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the longest form of the title that fits, dropping parts from the right if necessary."""
     right = tab_spans(ui, width)
-    room = width - width_of(right) - 1
+    max_width = width - width_of(right) - 1
     full = [[("faultline", "title")], *_parts(view, ui, brief=False)]
     brief = _parts(view, ui, brief=True)
     shorter = _parts(view, ui, brief=True, compact=True)
     shortest = _parts(view, ui, brief=True, compact=True, verb="")
-    parts = next((form for form in (full, brief, shorter) if _width_needed(form) <= room), shortest)
+    parts = next((form for form in (full, brief, shorter) if _width_needed(form) <= max_width), shortest)
     left: list[Span] = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
-    for place, part in enumerate([*parts, *_seed_and_time_scale(view, ui)]):
-        separator = [(" │ " if not ui.ascii else " | ", "line")] if place else []
-        if width_of([*left, *separator, *part]) > room:
+    for i, part in enumerate([*parts, *_seed_and_time_scale(view, ui)]):
+        separator = [(" │ " if not ui.ascii else " | ", "line")] if i else []
+        if width_of([*left, *separator, *part]) > max_width:
             break  # the remaining parts are less important
         left += [*separator, *part]
     gap = max(1, width - width_of(left) - width_of(right))
@@ -35,43 +35,49 @@ def _width_needed(parts: list[list[Span]]) -> int:
 def _parts(
     view: IncidentView, ui: UiState, *, brief: bool, compact: bool = False, verb: str = "running"
 ) -> list[list[Span]]:
-    """Return the parts of the title, most important first. `brief`, `compact` and an empty `verb` shorten them."""
-    badge = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.asks) else []
+    """Return the parts of the title, most important first.
+
+    Three options shorten the title: `brief` omits badges and labels, `compact` writes progress as "2/12 s", and an
+    empty `verb` omits the word "running".
+    """
+    badge = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.awaits_input) else []
     if ui.screen == "incidents" or view.card is None:
-        built = sum(1 for listed in view.listed if listed.built)
+        implemented = sum(1 for entry in view.listed if entry.implemented)
         total = len(view.listed)
         return [
             [("INCIDENTS", "badge")],
             *badge,
-            [(f"{total} available" if built == total else f"{built} of {total} available", "dim")],
+            [(f"{total} available" if implemented == total else f"{implemented} of {total} available", "dim")],
         ]
-    named = (f"{view.card.n:02} {view.card.slug}", "title")
+    named = (f"{view.card.number:02} {view.card.slug}", "title")
     parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *badge]
-    side_asking = next((side for side, run in view.runs.items() if run.asks), "")
-    if side_asking:
-        parts.append([(run_state_text(view, side_asking)[0], "warn")])
-    elif view.by_hand and not brief:
+    frozen_side = next((side for side, run in view.runs.items() if run.asks), "")
+    if frozen_side:
+        parts.append([(run_state_text(view, frozen_side)[0], "warn")])
+    elif view.manual_sides and not brief:
         parts.append([("MANUAL", "warn")])
-    together = all(side in view.going and side in view.runs and view.runs[side].phase == "running" for side in SIDES)
+    both_running = all(
+        side in view.going and side in view.runs and view.runs[side].phase == "running" for side in SIDES
+    )
     # In the brief form a running side comes first, because its progress is shown nowhere else. The verdicts of a pair
     # are unlabelled, so they keep their order, even while one side's processes are still exiting.
     for side in sorted(SIDES, key=lambda side: brief and view.pair is None and side not in view.going):
-        if side == side_asking or (
-            brief and side not in view.runs and side not in (*view.going, *view.waiting) and view.runs
+        if side == frozen_side or (
+            brief and side not in view.runs and side not in (*view.going, *view.queued_sides) and view.runs
         ):
             continue
-        if together and not view.mixed:
-            if side == max(SIDES, key=view.left_s):
+        if both_running and not view.has_mismatched_runs:
+            if side == max(SIDES, key=view.remaining_s):
                 parts.append([("both ", "dim"), (short_run_state(view, side, verb, compact=compact)[0], "accent")])
             continue
         unlabelled = brief and view.pair is not None
         label = [] if unlabelled else [(f"{NAMES[side].lower()}{_change_marker(view, side)} ", "dim")]
         parts.append([*label, short_run_state(view, side, verb, compact=compact)])
-        opened = view.runs[side].opened if side in view.runs else None
-        if view.mixed and opened is not None and not brief:
-            seed = "" if ui.presenting else f" seed {opened.seed}"
-            parts[-1].append((f"{seed}{f' time ×{opened.scale:g}' if opened.scale != 1 else ''}", "warn"))
-        if brief and not side_asking and side == next(iter(view.by_hand), ""):
+        description = view.runs[side].opened if side in view.runs else None
+        if view.has_mismatched_runs and description is not None and not brief:
+            seed = "" if ui.presenting else f" seed {description.seed}"
+            parts[-1].append((f"{seed}{f' time ×{description.scale:g}' if description.scale != 1 else ''}", "warn"))
+        if brief and not frozen_side and side == next(iter(view.manual_sides), ""):
             parts.append([("MANUAL", "warn")])  # before the other side, which may not fit
     return parts
 
@@ -80,15 +86,15 @@ def _change_marker(view: IncidentView, side: str) -> str:
     """Return a star if the side's run used settings other than its defaults."""
     run = view.runs.get(side)
     changed = run is not None and any(
-        run.toggles.get(toggle.name, getattr(toggle, side)) != getattr(toggle, side) for toggle in view.toggles
+        run.toggles.get(setting.name, setting.default(side)) != setting.default(side) for setting in view.settings
     )
-    return CHANGED if changed else ""
+    return CHANGED_MARK if changed else ""
 
 
 def _seed_and_time_scale(view: IncidentView, ui: UiState) -> list[list[Span]]:
     """Render the seed and time scale, if the displayed runs share them."""
     common = next((run.opened for run in view.runs.values() if run.opened is not None), None)
-    if ui.screen == "incidents" or view.card is None or common is None or view.mixed:
+    if ui.screen == "incidents" or view.card is None or common is None or view.has_mismatched_runs:
         return []
     parts: list[list[Span]] = [] if ui.presenting else [[(f"seed {common.seed}", "dim")]]
     return [*parts, *([[(f"time ×{common.scale:g}", "warn")]] if common.scale != 1 else [])]

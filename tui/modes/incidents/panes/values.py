@@ -1,7 +1,10 @@
 """Glyphs, styles and gauges for the values in a run panel.
 
-A bad value that occurs on both sides, or in a run that passed, is shown as an effect of the fault and never in red.
-The spec's conditions give each value a rank: -1 bad, 0 neutral, 1 good. `name` is a row and `i` a column index.
+The conditions in the incident spec give each value of a run's table a rank: -1 bad, 0 neutral or 1 good. A bad value
+that occurs in both the broken and the fixed run, or in a run that passed, is an effect of the fault rather than of the
+bug, and is never shown in red.
+
+In every function, `name` is the name of a table row and `i` is the index of a column or counter.
 """
 
 from __future__ import annotations
@@ -26,12 +29,12 @@ def counter_glyph_and_style(run: RunView, i: int) -> tuple[str, str]:
     """Return the glyph and style of a counter."""
     counter = run.view.counter[i]
     rank = rank_of(counter, run.counters[i].compared)
-    if rank < 0 and not run.over and _may_still_suffice(counter):
+    if rank < 0 and not run.over and _may_still_reach_minimum(counter):
         return _STYLES[0]
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, "", i) else _STYLES[rank]
 
 
-def _may_still_suffice(counter: Column) -> bool:
+def _may_still_reach_minimum(counter: Column) -> bool:
     """Return whether a counter has a lower bound that further records may still satisfy."""
     return read_measure(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
@@ -51,7 +54,7 @@ def is_fault_handled(run: RunView, name: str, i: int) -> bool:
 
 
 def _is_caused_by_fault(run: RunView, name: str, i: int) -> bool:
-    """Return whether a bad value occurs on both sides or in a run that passed."""
+    """Return whether a bad value occurs in both runs, or in a run that passed. A counter has the name ""."""
     return (name, i) in run.struck or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 

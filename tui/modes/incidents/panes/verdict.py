@@ -1,4 +1,4 @@
-"""The verdict pane: the selected run's violations, coverage conditions and metrics, from its sealed records."""
+"""The verdict pane of the run screen: the selected run's verdict, metrics, coverage conditions and violations."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, group_digits, grouped, width_of, wrapped
 
-LINES_MAX = 8
-VIOLATIONS_MIN = 3
+LINES_MAX = 8  # per condition or violation
+VIOLATIONS_MIN = 3  # lines that are reserved for violations
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -39,39 +39,40 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     ]
     lines: list[Sequence[Span]] = [_drop_overflow([*entries, *metrics], width, kept=len(entries))]
     blocks = _violations(outcome, ui, width)
-    least = min(len(blocks), VIOLATIONS_MIN)  # violations take priority over conditions
-    for part in _conditions_that_fit(outcome, width, height - len(lines) - least):
+    reserved_lines = min(len(blocks), VIOLATIONS_MIN)  # violations take priority over conditions
+    for part in _conditions_that_fit(outcome, width, height - len(lines) - reserved_lines):
         lines += part
-    room = height - len(lines)
+    free_lines = height - len(lines)
     if blocks:
-        shown = visible_blocks(blocks, min(state.finding, len(blocks) - 1), room)
+        shown = visible_blocks(blocks, min(state.violation_index, len(blocks) - 1), free_lines)
         lines += chain(*(blocks[i] for i in shown))
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[Row]]:
+def _conditions_that_fit(outcome: Outcome, width: int, height: int) -> list[list[Row]]:
     """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
     entries = [(problem, " ! ", "bad", "bad") for problem in outcome.problems()]
     entries += [
         (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
     ]
-    most = max(1, min(LINES_MAX, room))
+    lines_max = max(1, min(LINES_MAX, height))
     parts = [
-        wrapped(text, width, style, glyph, sign_style, lines_max=most) for text, glyph, sign_style, style in entries
+        wrapped(text, width, style, glyph, glyph_style, lines_max=lines_max)
+        for text, glyph, glyph_style, style in entries
     ]
-    if sum(map(len, parts)) <= room:
+    if sum(map(len, parts)) <= height:
         return parts
-    met = [sign_style == "good" for _, _, sign_style, _ in entries]
+    met = [glyph_style == "good" for _, _, glyph_style, _ in entries]
     parts = [parts[i] for i in sorted(range(len(parts)), key=met.__getitem__)]
     met.sort()
-    kept = next((n for n in range(len(parts), 0, -1) if sum(map(len, parts[:n])) < room), 0)
+    kept = next((n for n in range(len(parts), 0, -1) if sum(map(len, parts[:n])) < height), 0)
     if kept:
         glyph = (" ✓ ", "good") if met[kept] else (" … ", "dim")
         return [*parts[:kept], [(glyph, (f"{len(parts) - kept} more", "dim"))]]
     return [] if outcome.violations.evidence else parts[:1]
 
 
-def _rules(view: View, outcome: Outcome, room: int) -> list[Span]:
+def _rules(view: View, outcome: Outcome, max_width: int) -> list[Span]:
     """List the violated rules that fit completely, most frequent first, and count the rest."""
     rules = sorted(outcome.violations.by_rule.items(), key=lambda rule: -rule[1])
     for shown in range(len(rules), 0, -1):
@@ -79,7 +80,7 @@ def _rules(view: View, outcome: Outcome, room: int) -> list[Span]:
             f"{grouped(count)} × {rule_display_name(view, rule)}" for rule, count in rules[:shown]
         )
         summary += f" +{len(rules) - shown}" if shown < len(rules) else ""
-        if width_of([(summary, "")]) <= room:
+        if width_of([(summary, "")]) <= max_width:
             return [(summary, "bad")]
     return []
 
@@ -95,11 +96,15 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
     """Render each violation, wrapped, with its record locations if they fit on the same row."""
     blocks: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
-        chosen = i == min(ui.of(IncidentState).finding, len(outcome.violations.evidence) - 1)
+        is_selected = i == min(ui.of(IncidentState).violation_index, len(outcome.violations.evidence) - 1)
         first, *more = wrapped(
-            evidence.text, width, "text+cursor" if chosen else "text", "   ", lines_max=LINES_MAX if chosen else 3
+            evidence.text,
+            width,
+            "text+cursor" if is_selected else "text",
+            "   ",
+            lines_max=LINES_MAX if is_selected else 3,
         )
-        head: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else ""), ("✖ ", "bad"), *first[1:]]
-        beside = [] if more else [(f"  {record}", "dim") for record in evidence.records]
-        blocks.append([tuple(_drop_overflow([*head, *beside], width, kept=len(head))), *more])
+        head: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else ""), ("✖ ", "bad"), *first[1:]]
+        locations = [] if more else [(f"  {record}", "dim") for record in evidence.records]
+        blocks.append([tuple(_drop_overflow([*head, *locations], width, kept=len(head))), *more])
     return blocks

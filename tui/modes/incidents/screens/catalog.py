@@ -14,7 +14,7 @@ from tui.state import Row, UiState
 
 
 class IncidentsScreen(ModeScreen):
-    PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_card", "DETAILS"))
+    PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_details", "DETAILS"))
     VIEW = IncidentView
     TITLE = "incident_title"
     PULSE = "incident_pulse"
@@ -23,7 +23,7 @@ class IncidentsScreen(ModeScreen):
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
             yield self.framed("incidents")
-            yield self.framed("incident_card")
+            yield self.framed("incident_details")
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)

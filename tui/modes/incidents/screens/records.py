@@ -21,11 +21,11 @@ class RecordsScreen(Overlay):
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
         lines: list[Row] = []
-        for where, record in self._records:
-            lines.append(((where, "heading"),))
-            room = max(20, width - 2)
+        for location, record in self._records:
+            lines.append(((location, "heading"),))
+            text_width = max(20, width - 2)
             for line in record.splitlines() or [""]:
-                lines += [((f"  {line[i : i + room]}", ""),) for i in range(0, max(1, len(line)), room)]
+                lines += [((f"  {line[i : i + text_width]}", ""),) for i in range(0, max(1, len(line)), text_width)]
             lines.append(())
         return lines[:ROWS_MAX]
 

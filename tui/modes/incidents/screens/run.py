@@ -6,9 +6,9 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
-from tui.modes.incidents.panes.differences import lines_wanted
-from tui.modes.incidents.panes.run_status import differing_toggles
-from tui.modes.incidents.panes.settings import cells_wanted
+from tui.modes.incidents.panes.differences import preferred_height
+from tui.modes.incidents.panes.run_status import CHANGED_MARK, notable_settings
+from tui.modes.incidents.panes.settings import preferred_width
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.panes.timeline import legend
 from tui.modes.incidents.view import SIDES, IncidentView
@@ -18,34 +18,37 @@ from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
-FRAME_LINES = 6  # title, pulse, narrator, status and footer
-COURSE_FRAME = 4  # border, axis and window lane
-COURSE_LINES_MAX = 11
-COURSE_LINES_MAX_WIDE = 16
-COURSE_LINES_MAX_STACKED = 8
-COURSE_LINES_LEAST = 8  # kept even if the comparison needs more room
-BELOW_LINES = 6
-BELOW_LINES_WIDE = 12
-PICTURE_LINES_MIN = 7
-LEFT_OUT_CELLS = 4  # "  +2"
+# Sizes in terminal lines.
+FRAME_LINES = 6  # the rows above and below the panes: title, summary, narration, status and footer
+TIMELINE_OVERHEAD_LINES = 4  # border, time axis and the lane of the vulnerable window
+TIMELINE_LINES_MAX = 11
+TIMELINE_LINES_MAX_WIDE = 16
+TIMELINE_LINES_MAX_STACKED = 8  # below a run panel on a small terminal
+TIMELINE_LINES_MIN = 8  # kept even if the comparison needs more space
+BOTTOM_PANES_LINES = 6  # the settings and verdict panes
+BOTTOM_PANES_LINES_WIDE = 12
+RUN_PANEL_LINES_MIN = 7
+OMITTED_COUNT_WIDTH = 4  # the width of "  +2"
 
 
 class RunScreen(ModeScreen):
+    """Lays out the panes of one incident's runs. A small terminal shows only one or two of them at a time."""
+
     PANES = (
         Pane("broken", "BROKEN"),
         Pane("canonical", "FIXED"),
-        Pane("course", "TIMELINE"),
+        Pane("incident_timeline", "TIMELINE"),
         Pane("toggles", "SETTINGS"),
-        Pane("findings", "VERDICT"),
+        Pane("incident_verdict", "VERDICT"),
         Pane("differences", "DIFFERENCES  broken → fixed"),
     )
     VIEW = IncidentView
     TITLE = "incident_title"
     PULSE = "incident_pulse"
     NARRATOR = "incident_narrator"
-    _compares = False
+    _has_comparison = False
     _ascii = False
-    _toggles_cells = 0
+    _settings_width = 0
     _comparison_lines = 0  # preferred height including the border; 0 if the comparison is hidden
 
     def body(self) -> ComposeResult:
@@ -53,30 +56,32 @@ class RunScreen(ModeScreen):
             yield self.framed("broken")
             yield self.framed("canonical")
             yield self.framed("differences")
-        yield self.framed("course")
+        yield self.framed("incident_timeline")
         with Horizontal(id="below"):
             yield self.framed("toggles")
-            yield self.framed("findings")
+            yield self.framed("incident_verdict")
 
     def shown_panes(self) -> tuple[Pane, ...]:
         """Return the panes, including the comparison only once it is available."""
-        return self.PANES if self._compares else self.PANES[:-1]
+        return self.PANES if self._has_comparison else self.PANES[:-1]
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         """Repaint, showing the comparison in place of the run panels unless one of them has the focus."""
         assert isinstance(view, IncidentView)
         self._ascii = ui.ascii
-        if self._compares != (view.differences is not None):
-            self._compares = not self._compares
+        if self._has_comparison != (view.differences is not None):
+            self._has_comparison = not self._has_comparison
             self._layout_key = ()
-        if self._toggles_cells != (wanted := cells_wanted(view) + 2):  # plus the border
-            self._toggles_cells = wanted
+        if self._settings_width != (wanted := preferred_width(view) + 2):  # plus the border
+            self._settings_width = wanted
             self._layout_key = ()
-        compared = self._compares and ui.pane > len(SIDES)
-        if self._comparison_lines != (wanted := lines_wanted(view, self.size.width - 2) + 2 if compared else 0):
+        shows_comparison = self._has_comparison and ui.pane > len(SIDES)
+        if self._comparison_lines != (
+            wanted := preferred_height(view, self.size.width - 2) + 2 if shows_comparison else 0
+        ):
             self._comparison_lines = wanted
             self._layout_key = ()
-        self.set_class(compared, "-compares")
+        self.set_class(shows_comparison, "-compares")
         return super().repaint(view, ui, position)
 
     def item_count(self, view: View) -> int:
@@ -89,52 +94,55 @@ class RunScreen(ModeScreen):
         assert isinstance(view, IncidentView)
         if pane == "differences":
             return (("   enter ", "key"), ("all rows", "dim"))
-        if pane == "course":
+        if pane == "incident_timeline":
             return legend(room, ascii=self._ascii)
         if pane not in SIDES:
             return ()
-        toggles = sorted(differing_toggles(view, pane), key=lambda toggle: toggle[2] != "warn")
-        labels = tuple((f"  {name}={value}", style) for name, value, style in toggles)
+        settings = sorted(notable_settings(view, pane), key=lambda setting: not setting.is_changed)
+        labels = tuple(
+            (f"  {name}={value}{CHANGED_MARK}", "warn") if is_changed else (f"  {name}={value}", "dim")
+            for name, value, is_changed in settings
+        )
         labels = (("  earlier run", "warn"), *labels) if view.is_from_earlier_session(pane) else labels
-        return whole_parts(labels, room)
+        return parts_that_fit(labels, room)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)
         return incident_status_rows(view, ui, width)
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the panes that accompany the focused one on a small terminal."""
-        room = self.size.height - FRAME_LINES - COURSE_LINES_MAX_STACKED
-        pairs = {"toggles": ("findings",), "findings": ("toggles",)}
+        """Return the panes that are shown with the focused pane on a small terminal. `nodes` is the number of lanes."""
+        free_lines = self.size.height - FRAME_LINES - TIMELINE_LINES_MAX_STACKED
+        pairs = {"toggles": ("incident_verdict",), "incident_verdict": ("toggles",)}
         if chosen in ("broken", "canonical"):
-            return ("course",) if nodes and room >= PICTURE_LINES_MIN else ()
+            return ("incident_timeline",) if nodes and free_lines >= RUN_PANEL_LINES_MIN else ()
         return pairs.get(chosen, ())
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Size the timeline to its lanes, within the space a comparison leaves. The run panels get the rest."""
+        """Size the timeline for `nodes` lanes, within the space that a comparison leaves. Run panels get the rest."""
         self.query_one("#toggles").styles.width = (
-            "1fr" if self.single else min(self._toggles_cells, self.size.width * 3 // 5)
+            "1fr" if self.single else min(self._settings_width, self.size.width * 3 // 5)
         )
-        course = self.query_one("#course").styles
+        timeline = self.query_one("#incident_timeline").styles
         below = self.query_one("#below").styles
         if not self.single:
-            below_lines = BELOW_LINES_WIDE if self.has_class("-wide") else BELOW_LINES
-            left = max(COURSE_LINES_LEAST, self.size.height - FRAME_LINES - below_lines - self._comparison_lines)
-            course.height = self._timeline_lines(nodes, left if self._comparison_lines else 0)
+            below_lines = BOTTOM_PANES_LINES_WIDE if self.has_class("-wide") else BOTTOM_PANES_LINES
+            available = max(TIMELINE_LINES_MIN, self.size.height - FRAME_LINES - below_lines - self._comparison_lines)
+            timeline.height = self._timeline_lines(nodes, available if self._comparison_lines else 0)
             below.height = below_lines
         else:
-            course.height = min(COURSE_LINES_MAX_STACKED, self._timeline_lines(nodes)) if stacked else "1fr"
+            timeline.height = min(TIMELINE_LINES_MAX_STACKED, self._timeline_lines(nodes)) if stacked else "1fr"
             below.height = "1fr"
 
-    def _timeline_lines(self, lanes: int, left: int = 0) -> int:
-        """Return the timeline's height. `left` is the space a comparison leaves, or 0 if run panels are shown."""
-        most = left or (COURSE_LINES_MAX_WIDE if self.has_class("-wide") else COURSE_LINES_MAX)
-        return min(most, COURSE_FRAME + max(1, lanes))
+    def _timeline_lines(self, lanes: int, available: int = 0) -> int:
+        """Return the timeline's height. `available` is the space that a comparison leaves, or 0 without one."""
+        limit = available or (TIMELINE_LINES_MAX_WIDE if self.has_class("-wide") else TIMELINE_LINES_MAX)
+        return min(limit, TIMELINE_OVERHEAD_LINES + max(1, lanes))
 
 
-def whole_parts(parts: Row, room: int) -> Row:
+def parts_that_fit(parts: Row, max_width: int) -> Row:
     """Keep the leading parts that fit completely, and count the rest."""
     kept = len(parts)
-    while kept and width_of(parts[:kept]) + LEFT_OUT_CELLS * (kept < len(parts)) > room:
+    while kept and width_of(parts[:kept]) + OMITTED_COUNT_WIDTH * (kept < len(parts)) > max_width:
         kept -= 1
     return parts if kept == len(parts) else (*parts[:kept], (f"  +{len(parts) - kept}", "dim"))

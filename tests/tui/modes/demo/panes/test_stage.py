@@ -17,9 +17,9 @@ from tests.tui.incident_views import DRAWN, run_of, started, storm
 from tui.modes.demo.panes.agenda import agenda_rows
 from tui.modes.demo.panes.impact import describe_allowed_values, impact_of
 from tui.modes.demo.panes.lanes import LANES_MAX, lanes
-from tui.modes.demo.panes.numerals import HEIGHT, large
+from tui.modes.demo.panes.numerals import HEIGHT, render_digits
 from tui.modes.demo.panes.stage import MARGIN
-from tui.modes.demo.panes.steps import next_row
+from tui.modes.demo.panes.steps import presenter_status_row
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.timeline import LEGEND
 from tui.modes.incidents.runs import build_incident_card
@@ -94,8 +94,8 @@ def test_impact_uses_the_demo_counter_on_both_sides(size: tuple[int, int]) -> No
     demo = load(load_recorded_runs().slug).card.demo
     assert demo is not None
     assert before.count(demo.counter.title) == after.count(demo.counter.title) == 2
-    assert all(line.rstrip() in after for line in large(10))
-    assert not all(line.rstrip() in before for line in large(10))
+    assert all(line.rstrip() in after for line in render_digits(10))
+    assert not all(line.rstrip() in before for line in render_digits(10))
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
@@ -107,7 +107,7 @@ def test_impact_without_a_demo_counter_uses_records_then_the_verdict(
     outcome = over.runs["broken"].outcome
     assert outcome is not None
     text = text_at("broken", over, size=size)
-    assert all(line.rstrip() in text for line in large(outcome.violations.count))
+    assert all(line.rstrip() in text for line in render_digits(outcome.violations.count))
     assert "violations found" in text
 
 
@@ -135,7 +135,7 @@ def test_impact_without_a_counter_counts_affected_rows() -> None:
     bare = replace(run, opened=replace(run.opened, view=replace(run.view, counter=())), counters=())
     found = impact_of(bare)
     assert found is not None
-    assert found.of == "of 10 orders affected"
+    assert found.caption == "of 10 orders affected"
     assert impact_of(replace(bare, went_ns=0)) is None
 
 
@@ -188,7 +188,7 @@ def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
     run = run_of(card.slug, started([proc.name for proc in card.proc]), 1_000)
     running = replace(not_started, runs={"broken": run, "canonical": replace(run, toggles=fixed)})
     for view in (not_started, running):
-        text = text_at(step, view, size=size, stops=(card.slug,)).partition("Changed:")[2]
+        text = text_at(step, view, size=size, slugs=(card.slug,)).partition("Changed:")[2]
         assert re.findall(r"(\S+) (\S+) → (\S+)", text)[: len(changed) + 1] == changed
 
 
@@ -240,7 +240,7 @@ def test_incident_diagram_replaces_the_timeline(scene: str, sign: str) -> None:
 def test_side_by_side_diagrams_are_not_clipped_at_80_columns(scene: str) -> None:
     view = DRAWN[scene]
     both = replace(view, runs=dict.fromkeys(("broken", "canonical"), view.runs["broken"]))
-    lines = text_at("canonical", both, stops=(view.slug,)).splitlines()
+    lines = text_at("canonical", both, slugs=(view.slug,)).splitlines()
     assert not [line for line in lines if re.search(r"[^\W\d]…", line)]
 
 
@@ -256,30 +256,32 @@ def test_recording_is_labelled_with_its_date() -> None:
 
 
 def test_clock_warns_near_the_limit_and_counts_overtime() -> None:
-    assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", left_s=30)
-    assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", left_s=-65)
+    assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", remaining_s=30)
+    assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", remaining_s=-65)
     styles = {
-        left: dict(MODES.load_selector("stage_title")(MOMENTS["over"], ui_at("broken", left_s=left), 80, 1)[0])
+        left: dict(MODES.load_selector("stage_title")(MOMENTS["over"], ui_at("broken", remaining_s=left), 80, 1)[0])
         for left in (31, 30)
     }
     assert (styles[31]["0:31 left "], styles[30]["0:30 left "]) == ("dim", "warn")
 
 
 def test_status_row_previews_the_next_step() -> None:
-    said = ["".join(text for text, _ in next_row(MOMENTS["over"], ui_at(step))) for step in DemoState.STEPS]
+    said = ["".join(text for text, _ in presenter_status_row(MOMENTS["over"], ui_at(step))) for step in DemoState.STEPS]
     assert len({*said}) == len(said)
     assert said[-1] == " this is the last incident: press q to quit"
 
 
 def test_large_numerals_render_all_digits() -> None:
-    assert len({tuple(large(digit)) for digit in range(10)}) == 10
-    assert {len(line) for line in large(1234567890)} == {len(large(1234567890)[0])}
-    assert len(large(7)) == HEIGHT
+    assert len({tuple(render_digits(digit)) for digit in range(10)}) == 10
+    assert {len(line) for line in render_digits(1234567890)} == {len(render_digits(1234567890)[0])}
+    assert len(render_digits(7)) == HEIGHT
 
 
 def test_agenda_lists_incidents_without_their_names() -> None:
     told = [card.demo.headline if card.demo is not None else card.seed.task for card in load_specs()]
-    demo = DemoState(tuple(card.slug for card in load_specs()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
+    demo = DemoState(
+        tuple(card.slug for card in load_specs()), headlines=tuple(told), index=1, agenda_cursor=20, elapsed_s=754
+    )
     for width, height in SIZES:
         lines = ["".join(text for text, _ in row) for row in agenda_rows(demo, width, height)]
         assert len(lines) <= height
@@ -302,26 +304,26 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
     waiting = replace(view.runs["canonical"], phase="waiting", went_ns=0, outcome=None)
     for step, runs, more, said in (
         ("remedies", {"canonical": waiting}, {}, "ready"),
-        ("remedies", {}, {"going": ("broken",), "waiting": ("canonical",)}, "after the broken run"),
+        ("remedies", {}, {"going": ("broken",), "queued_sides": ("canonical",)}, "after the broken run"),
         (
             "remedies",
             {},
-            {"going": ("broken",), "waiting": ("canonical",), "expected_s": {"broken": 9.0}},
+            {"going": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
             "in about 9 s",
         ),
         (
             "remedies",
             {"broken": view.runs["broken"]},
-            {"going": ("broken",), "waiting": ("canonical",), "expected_s": {"broken": 9.0}},
+            {"going": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
             "in a moment",
         ),
-        ("remedies", {}, {"waiting": ("canonical",)}, "starting"),
-        ("question", {}, {"waiting": ("broken", "canonical")}, "starting"),
+        ("remedies", {}, {"queued_sides": ("canonical",)}, "starting"),
+        ("question", {}, {"queued_sides": ("broken", "canonical")}, "starting"),
         ("question", {"broken": waiting}, {}, "ready"),
         ("broken", {}, {}, "possible fixes"),
         ("remedies", view.runs, {}, "the fixed run"),
     ):
-        row = next_row(replace(view, runs=runs, **more), ui_at(step))
+        row = presenter_status_row(replace(view, runs=runs, **more), ui_at(step))
         assert "".join(text for text, _ in row).endswith(said)
 
 
@@ -333,10 +335,10 @@ def test_status_row_shows_whether_the_current_run_has_finished() -> None:
     for step in ("broken", "canonical"):
         for view, said in (
             (over, "this run has finished"),
-            (going, f"this run is in progress, about {going.left_s(step):.0f} s left"),
+            (going, f"this run is in progress, about {going.remaining_s(step):.0f} s left"),
             (replace(going, going=()), "this run is in progress"),  # a recording
             (replace(going, runs={step: replace(going.runs[step], phase="ending")}), "checking this run's records"),
         ):
-            row = "".join(text for text, _ in next_row(view, ui_at(step)))
+            row = "".join(text for text, _ in presenter_status_row(view, ui_at(step)))
             assert row.endswith(said)
             assert len(row) <= 80

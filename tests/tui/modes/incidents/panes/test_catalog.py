@@ -21,7 +21,7 @@ from tui.modes.incidents.view import IncidentView
 
 def test_catalog_shows_availability_and_latest_verdicts() -> None:
     *others, last = OVER.listed
-    view = replace(OVER, listed=(*others, replace(last, built=False)))
+    view = replace(OVER, listed=(*others, replace(last, implemented=False)))
     text = "\n".join(text_of("incidents", view, UIS["list"]))
     assert "▸02 stale-lock-holder" in text
     assert re.search("FAIL +PASS", text)
@@ -44,23 +44,27 @@ def test_invalid_spec_shows_its_error() -> None:
     ui = ui_state(screen="incidents", slug=LISTED[0].slug)
     (line,) = [line for line in text_of("incidents", VIEWS["hard list"], ui) if LISTED[0].slug in line]
     assert line.endswith("invalid spec")
-    assert LISTED[0].wrong in sentence(VIEWS["hard list"], ui)[0]
-    wrong = replace(OVER, card=replace(OVER.card, built=False, toggles=(), wrong=LISTED[0].wrong), runs={})  # type: ignore[type-var]
-    assert LISTED[0].wrong in " ".join(" ".join(text_of("incident_card", wrong)).split())
-    assert LISTED[0].wrong in sentence(wrong, UIS["run"])[0]
+    assert LISTED[0].spec_error in sentence(VIEWS["hard list"], ui)[0]
+    wrong = replace(
+        OVER, card=replace(OVER.card, implemented=False, settings=(), spec_error=LISTED[0].spec_error), runs={}
+    )  # type: ignore[type-var]
+    assert LISTED[0].spec_error in " ".join(" ".join(text_of("incident_details", wrong)).split())
+    assert LISTED[0].spec_error in sentence(wrong, UIS["run"])[0]
 
 
 def test_running_incident_is_marked_when_not_selected() -> None:
-    running = replace(OVER, going=("broken",), waiting=("canonical",))
-    elsewhere = ui_state(screen="incidents", slug="lock-leak-crash")
-    other = replace(OVER, card=None, runs={}, elsewhere=running)
-    lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, elsewhere, 70, 40)]
+    running = replace(OVER, going=("broken",), queued_sides=("canonical",))
+    background_view = ui_state(screen="incidents", slug="lock-leak-crash")
+    other = replace(OVER, card=None, runs={}, background_view=running)
+    lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, background_view, 70, 40)]
     assert [line for line in lines if "▶" in line] == ["▶02 stale-lock-holder         running        queued"]
     asking = replace(running, runs={"broken": replace(running.runs["broken"], asks=(AskedFault("pause", "w1"),))})
     assert any(
-        "needs input" in text for row in rows(replace(other, elsewhere=asking), elsewhere, 70, 40) for text, _ in row
+        "needs input" in text
+        for row in rows(replace(other, background_view=asking), background_view, 70, 40)
+        for text, _ in row
     )
-    assert ": running." not in sentence(other, elsewhere)[0]
+    assert ": running." not in sentence(other, background_view)[0]
     assert ": running." in sentence(running, UIS["list"])[0]
 
 
@@ -73,5 +77,5 @@ def test_run_shows_its_expected_duration() -> None:
 
 def test_details_of_every_incident_wrap_without_truncation() -> None:
     for found in entries(read_all()):
-        lines = text_of("incident_card", IncidentView(card=build_incident_card(found)), UIS["list"], 56, 1_000)
+        lines = text_of("incident_details", IncidentView(card=build_incident_card(found)), UIS["list"], 56, 1_000)
         assert not [line for line in lines if line.endswith("…")], found.row.slug

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from scenarios.watch.run_view import FaultSeen
 from tests.tui.golden.recorded_runs import incidents_at
-from tests.tui.modes.incidents.panes.test_panes import PANES, UIS, VIEWS, rows_of, text_of
-from tui.modes.incidents.panes.run_status import differing_toggles
+from tests.tui.modes.incidents.panes.test_panes import PANES, UIS, VIEWS, render_rows, text_of
+from tui.modes.incidents.panes.run_status import notable_settings
 from tui.modes.incidents.view import IncidentView
 
 # The words or glyphs that must accompany each meaningful style, in the same span or the next.
@@ -44,7 +44,7 @@ def test_rows_with_equal_text_have_equal_meaning(name: str) -> None:
     for ui in UIS.values():
         painted: dict[str, tuple[str, ...]] = {}
         for seen, view in {**VIEWS, **touched()}.items():
-            for row in rows_of(name, view, replace(ui, colour=False)):
+            for row in render_rows(name, view, replace(ui, colour=False)):
                 text = "".join(text for text, _ in row)
                 styles = tuple(style for part, style in row if style in meanings and part.strip())
                 assert painted.setdefault(text, styles) == styles, (seen, text)
@@ -53,7 +53,7 @@ def test_rows_with_equal_text_have_equal_meaning(name: str) -> None:
 @pytest.mark.parametrize("name", PANES)
 def test_meaningful_colours_have_a_word_or_glyph(name: str) -> None:
     for seen, view in {**VIEWS, **touched()}.items():
-        rows = rows_of(name, view, UIS["run"])
+        rows = render_rows(name, view, UIS["run"])
         whole = " ".join("".join(text for text, _ in row) for row in rows)
         for row in rows:
             text = "".join(text for text, _ in row)
@@ -66,8 +66,8 @@ def test_meaningful_colours_have_a_word_or_glyph(name: str) -> None:
 
 def test_manual_fault_and_changed_setting_have_markers() -> None:
     views = touched()
-    assert any(line.startswith(" partition w1 (you)") for line in text_of("course", views["by hand"]))
-    assert not any("(you)" in line for line in text_of("course", views["by the card"]))
+    assert any(line.startswith(" partition w1 (you)") for line in text_of("incident_timeline", views["by hand"]))
+    assert not any("(you)" in line for line in text_of("incident_timeline", views["by the card"]))
     assert any(re.match(r"[ ▸] watchdog +on\* ", line) for line in text_of("toggles", views["a toggle"]))
     assert not any("*" in line for line in text_of("toggles", views["untouched"]))
-    assert ("watchdog", "on*", "warn") in differing_toggles(views["a toggle"], "broken")
+    assert ("watchdog", "on", True) in notable_settings(views["a toggle"], "broken")

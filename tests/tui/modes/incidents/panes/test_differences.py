@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from scenarios.watch.differences import Change, Differences, Row, Value
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text, lines
-from tui.modes.incidents.panes.differences import lines_of, lines_wanted, rows
-from tui.modes.incidents.view import IncidentCard, IncidentView, Toggle
+from tui.modes.incidents.panes.differences import preferred_height, render_plain_text, rows
+from tui.modes.incidents.view import IncidentDetails, IncidentView, SettingInfo
 from tui.state import UiState
 
 SETTINGS = {"fencing": ("off", "on")}
@@ -18,7 +18,7 @@ def test_settings_are_credited_only_if_results_differ(broken: str, said: str) ->
     found = Differences(
         "orders", (), (), 10, {"violations": Change(Value(broken), Value("0"))}, SETTINGS, cure=("fencing",)
     )
-    assert [line.split("  ")[1] for line in lines_of(found, 80)] == ["totals", said]
+    assert [line.split("  ")[1] for line in render_plain_text(found, 80)] == ["totals", said]
 
 
 @pytest.mark.parametrize(
@@ -28,7 +28,7 @@ def test_settings_are_credited_only_if_results_differ(broken: str, said: str) ->
 def test_only_the_minimal_fix_is_credited(cure: tuple[str, ...], said: list[str]) -> None:
     settings = {"fencing": ("off", "on"), "lock": ("redis", "raft")}
     found = Differences("orders", (), (), 10, {"violations": Change(Value("10"), Value("0"))}, settings, cure=cure)
-    told = [line.strip() for line in lines_of(found, 80)[1:]]
+    told = [line.strip() for line in render_plain_text(found, 80)[1:]]
     assert all(line.startswith(start) for line, start in zip(told, said, strict=True)), told
 
 
@@ -37,12 +37,12 @@ def test_rule_uses_its_display_name() -> None:
     found = Differences(
         "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_words={"apart": "keys that differ"}
     )
-    assert lines_of(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
+    assert render_plain_text(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
 
 
 def test_large_numbers_use_the_common_format() -> None:
     found = Differences("slots", (), (), 10, {"mails": Change(Value("4035", -1), Value("2020"))}, {})
-    assert lines_of(found, 80) == ["  totals      mails 4 035 ✖ → 2 020"]
+    assert render_plain_text(found, 80) == ["  totals      mails 4 035 ✖ → 2 020"]
 
 
 def _compared() -> IncidentView:
@@ -57,16 +57,18 @@ def _compared() -> IncidentView:
         {"lock": ("redis", "raft"), "fencing": ("off", "on")},
         cure=("lock",),
     )
-    card = IncidentCard("made-up", 1, "", built=True, parts=(), lesson="Let the resource refuse the past. " * 4)
+    card = IncidentDetails(
+        "made-up", 1, "", implemented=True, sections=(), lesson="Let the resource refuse the past. " * 4
+    )
     return IncidentView(card=card, differences=found)
 
 
 def test_setting_descriptions_are_shown_only_if_all_fit() -> None:
     view = _compared()
-    fencing = Toggle("lock", ("redis", "raft"), "redis", "raft", hot=False, help="where the lock lives")
+    fencing = SettingInfo("lock", ("redis", "raft"), "redis", "raft", live=False, help="where the lock lives")
     assert view.card is not None
-    view = replace(view, card=replace(view.card, toggles=(fencing,)))
-    wanted = lines_wanted(view, 40)
+    view = replace(view, card=replace(view.card, settings=(fencing,)))
+    wanted = preferred_height(view, 40)
     assert "lock redis → raft: where the lock lives" in joined_text(rows(view, UiState(), 40, wanted))
     assert "where the lock lives" in joined_text(rows(view, UiState(), 40, wanted - 1))  # blank lines are dropped first
     assert "where the lock lives" not in joined_text(rows(view, UiState(), 40, wanted - 2))
@@ -82,12 +84,12 @@ def test_root_cause_is_shown_only_for_the_original_faults(by_hand: tuple[str, ..
         if run.outcome
     }
     said = joined_text(rows(replace(view, runs=runs), UiState(), 100, 30))
-    assert (view.card.mistake in said) == told
+    assert (view.card.root_cause in said) == told
 
 
 def test_decisive_rows_take_priority_over_blank_lines() -> None:
     view, width = _compared(), 100
-    whole = lines_wanted(view, width)
+    whole = preferred_height(view, width)
     told = lines(rows(view, UiState(), width, whole))
     assert len(told) == whole
     assert sum("slot" in line for line in told) == 5  # with the heading
@@ -97,7 +99,7 @@ def test_decisive_rows_take_priority_over_blank_lines() -> None:
 
 def test_prose_wraps_at_a_readable_width_on_wide_terminals() -> None:
     view = _compared()
-    least = lines_wanted(view, 198)
+    least = preferred_height(view, 198)
     assert max(map(len, lines(rows(view, UiState(), 198, least)))) > 120
     assert max(map(len, lines(rows(view, UiState(), 198, least + 1)))) < 120
 
@@ -114,4 +116,4 @@ def test_prose_wraps_at_a_readable_width_on_wide_terminals() -> None:
 def test_small_group_of_equal_rows_lists_all_names(names: tuple[str, ...], told: str) -> None:
     change = Change(Value("-15", -1), Value("0", 0))
     found = Differences("shop", ("stock",), (Row(names, (change,)),), len(names), {}, {})
-    assert lines_of(found, 80)[1].strip().startswith(f"{told}  -15 ✖ → 0")
+    assert render_plain_text(found, 80)[1].strip().startswith(f"{told}  -15 ✖ → 0")

@@ -6,7 +6,7 @@ import pytest
 
 from scenarios.watch.differences import Texts
 from tests.tui.row_text import lines
-from tui.modes.incidents.panes.final_texts import rows_of
+from tui.modes.incidents.panes.final_texts import render_rows
 
 BEFORE = " ".join(f"word{number}" for number in range(40)) + " "
 RIGHT = f"{BEFORE}GOOD NIGHT the train left late "
@@ -17,7 +17,7 @@ def told(broken: dict[str, str], canonical: str = RIGHT, width: int = 80) -> lis
     return lines(
         [
             tuple(row)
-            for row in rows_of(Texts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14)
+            for row in render_rows(Texts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14)
         ]
     )
 
@@ -41,7 +41,7 @@ def test_fixed_excerpt_starts_at_the_same_words_despite_an_offset() -> None:
 
 
 def test_text_missing_from_the_fixed_run_is_inverted() -> None:
-    found = rows_of(
+    found = render_rows(
         Texts({}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}),
         80,
         14,

@@ -24,7 +24,9 @@ PAUSE = AskedFault("pause", "w1", 2_500.0)
 def asking(*asks: AskedFault) -> IncidentView:
     view = incidents_at(0.1, ("broken",))
     return replace(
-        view, runs={"broken": replace(view.runs["broken"], asks=asks, stood_ns=14_000_000_000)}, by_hand=("broken",)
+        view,
+        runs={"broken": replace(view.runs["broken"], asks=asks, stood_ns=14_000_000_000)},
+        manual_sides=("broken",),
     )
 
 

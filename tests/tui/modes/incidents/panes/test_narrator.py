@@ -81,7 +81,7 @@ def test_first_of_simultaneous_faults_is_narrated() -> None:
 
 
 def test_manual_run_announces_its_prompt() -> None:
-    view = replace(incidents_at(0.05, ("broken",)), by_hand=("broken",))
+    view = replace(incidents_at(0.05, ("broken",)), manual_sides=("broken",))
     view = replace(view, runs={"broken": replace(view.runs["broken"], opens=(), faults=())})
     assert "will freeze at the point of the original fault" in sentence(view, UIS["run"])[0]
 
@@ -101,7 +101,7 @@ def test_manual_run_is_not_offered_without_faults() -> None:
     view = VIEWS["not run"]
     assert view.card is not None
     assert "inject the faults manually" in sentence(view, UIS["run"])[0]
-    assert sentence(replace(view, card=replace(view.card, deeds=())), UIS["run"])[0].endswith(
+    assert sentence(replace(view, card=replace(view.card, fault_kinds=())), UIS["run"])[0].endswith(
         "b for broken or c for fixed."
     )
 
@@ -110,7 +110,7 @@ def test_manual_run_is_not_offered_without_faults() -> None:
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
 def test_every_spec_fault_can_be_injected_manually(found: Entry) -> None:
-    assert set(build_incident_card(found).deeds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
+    assert set(build_incident_card(found).fault_kinds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
 
 
 def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
@@ -118,8 +118,8 @@ def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
     calm = incidents_at(0.05)
     calm = replace(calm, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
     assert calm.card is not None
-    assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.card.watch)}."
-    assert calm.card.watch
+    assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.card.symptoms)}."
+    assert calm.card.symptoms
     assert "Watch" not in sentence(calm, with_fields(UIS["run"], side="canonical"))[0]
     broken = calm.runs["broken"]
     spared = replace(calm, runs={"broken": replace(broken, answers=("nothing",))})
@@ -130,8 +130,8 @@ def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
 
 def test_no_runs_hint_waits_until_stored_runs_are_read() -> None:
     view = VIEWS["not run"]
-    assert sentence(replace(view, read=False), UIS["run"])[0] == "Looking for earlier runs."
-    assert sentence(replace(view, waiting=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
+    assert sentence(replace(view, stored_runs_loaded=False), UIS["run"])[0] == "Looking for earlier runs."
+    assert sentence(replace(view, queued_sides=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
 
 
 def test_first_run_hint_shows_the_expected_duration() -> None:
@@ -139,7 +139,7 @@ def test_first_run_hint_shows_the_expected_duration() -> None:
     view = replace(VIEWS["not run"], expected_s={"broken": 3.0, "canonical": 9.5})
     assert view.card is not None
     assert "both variants (about 11 s)," in sentence(view, UIS["run"])[0]
-    alone = replace(view, card=replace(view.card, alone=True))
+    alone = replace(view, card=replace(view.card, runs_sequentially=True))
     assert "both variants (about 16 s)," in sentence(alone, UIS["run"])[0]
 
 
@@ -147,7 +147,8 @@ def test_long_narration_drops_whole_statements() -> None:
     calm = incidents_at(0.05)
     assert calm.card is not None
     card = replace(
-        calm.card, watch=("two who say that they lead", "with a quorum one, and one that led", "term and leader " * 9)
+        calm.card,
+        symptoms=("two who say that they lead", "with a quorum one, and one that led", "term and leader " * 9),
     )
     view = replace(calm, card=card, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
     said = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
@@ -201,7 +202,9 @@ def test_manual_run_names_changed_settings_first() -> None:
         assert said.startswith("With fencing=on: FAIL with 10 violations. You paused w1 for 2.5 s")
         assert said.endswith("Press v to repeat this in both runs, with default settings.")
         assert view.card is not None
-        half = replace(view, card=replace(view.card, cure=("fencing=on", "lock=raft")), runs={"broken": answered})
+        half = replace(
+            view, card=replace(view.card, minimal_fix=("fencing=on", "lock=raft")), runs={"broken": answered}
+        )
         assert sentence(half, UIS["run"])[0].startswith(
             "With fencing=on: FAIL with 10 violations. The fix also needs lock=raft. You paused w1"
         )
@@ -301,12 +304,12 @@ def test_equal_results_are_reported_once() -> None:
 
 
 def test_changed_setting_shows_the_run_key() -> None:
-    turned = replace(incidents_at(), chosen={"broken": {"fencing": "on"}})
+    turned = replace(incidents_at(), overrides={"broken": {"fencing": "on"}})
     said = "The next broken run uses fencing=on, with no other change: press b to run it, or v for both."
-    does = f"fencing: {turned.toggles[0].help}."
+    does = f"fencing: {turned.settings[0].help}."
     assert sentence(turned, UIS["run"])[0] == f"{said} {does}"
     assert "the fixed run passed" in sentence(turned, with_fields(UIS["run"], side="canonical"))[0]
-    back = replace(turned, chosen={"broken": {"fencing": "off"}})
+    back = replace(turned, overrides={"broken": {"fencing": "off"}})
     assert "the fixed run passed" in sentence(back, UIS["run"])[0]
     run = back.runs["broken"]
     ran = replace(back, runs={**back.runs, "broken": replace(run, toggles={**run.toggles, "fencing": "on"})})
@@ -318,7 +321,7 @@ def test_changed_setting_shows_the_run_key() -> None:
 
 def test_run_keys_fit_80_columns_with_many_changed_settings() -> None:
     turned = {"fencing": "on", "lock": "raft", "ttl_ms": "3000", "check_before_write": "on"}
-    view = replace(incidents_at(), chosen={"broken": turned})
+    view = replace(incidents_at(), overrides={"broken": turned})
     shown = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
     assert all(f"{name}={value}" in shown for name, value in turned.items())
     assert shown.endswith("press b to run it, or v for both.")
@@ -383,7 +386,8 @@ def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str
     assert (
         said
         in sentence(
-            replace(view, card=replace(card, cure=cure), runs={"broken": run}), with_fields(UIS["run"], toggle="lock")
+            replace(view, card=replace(card, minimal_fix=cure), runs={"broken": run}),
+            with_fields(UIS["run"], toggle="lock"),
         )[0]
     )
 
@@ -396,7 +400,7 @@ def test_fix_takes_priority_over_rule_names() -> None:
     turned = {**run.outcome.toggles, "fencing": "on", "watchdog": "on", "check_before_write": "on"}
     view = replace(
         view,
-        card=replace(card, cure=("lock=raft", "ttl_ms=10000", "renews=often")),
+        card=replace(card, minimal_fix=("lock=raft", "ttl_ms=10000", "renews=often")),
         runs={"broken": replace(run, outcome=replace(run.outcome, toggles=turned))},
     )
     shown = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
@@ -413,5 +417,5 @@ def test_pass_with_a_partial_fix_lists_the_missing_settings(cure: tuple[str, ...
     assert run.outcome is not None
     assert card is not None
     passed = replace(run.outcome, toggles={**run.outcome.toggles, "fencing": "on"}, verdict="PASS")
-    view = replace(view, card=replace(card, cure=cure), runs={"broken": replace(run, outcome=passed)})
+    view = replace(view, card=replace(card, minimal_fix=cure), runs={"broken": replace(run, outcome=passed)})
     assert ("A reliable fix also needs lock=raft." in sentence(view, UIS["run"])[0]) == warned

@@ -21,7 +21,7 @@ from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, 
 from tests.tui.incident_views import DRAWN
 from tui.modes.incidents.panes import run_panel
 from tui.modes.incidents.panes.narrator import sentence
-from tui.modes.incidents.panes.run_status import differing_toggles, run_state_text, short_run_state
+from tui.modes.incidents.panes.run_status import notable_settings, run_state_text, short_run_state
 from tui.modes.incidents.panes.status import incident_status_rows
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.view import SIDES, IncidentView
@@ -51,8 +51,8 @@ def crowded() -> IncidentView:
 VIEWS = {
     "nothing": IncidentView(),
     "a list": IncidentView(listed=initial_incident_view().listed),
-    "not built": replace(OVER, card=replace(OVER.card, built=False, toggles=()), runs={}),  # type: ignore[type-var]
-    "not run": replace(OVER, runs={}, read=True),
+    "not built": replace(OVER, card=replace(OVER.card, implemented=False, settings=()), runs={}),  # type: ignore[type-var]
+    "not run": replace(OVER, runs={}, stored_runs_loaded=True),
     "starting": EMPTY_RUN,
     "one side": incidents_at(1.6, ("broken",)),
     "going": incidents_at(1.6),
@@ -65,36 +65,53 @@ VIEWS = {
 }
 NO_RUN = "kv1 is not ready after 30 s"
 LISTED = tuple(
-    replace(line, built=False, wrong="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`")
-    if line.n == 1
+    replace(
+        line, implemented=False, spec_error="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`"
+    )
+    if line.number == 1
     else replace(line, last={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
-    if line.n == 2
+    if line.number == 2
     else line
     for line in initial_incident_view().listed
 )
 VIEWS["hard list"] = IncidentView(listed=LISTED)
 BARS = ("incident_title", "incident_pulse", "incident_narrator")
-PANES = ("incidents", "incident_card", "broken", "canonical", "course", "toggles", "findings", *BARS)
+PANES = (
+    "incidents",
+    "incident_details",
+    "broken",
+    "canonical",
+    "incident_timeline",
+    "toggles",
+    "incident_verdict",
+    *BARS,
+)
 SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
 DEFAULT_SIZES = ((80, 24), (20, 3), (80, 0))
 OTHER_SIZES = tuple(size for size in SIZES if size not in DEFAULT_SIZES)
 UIS = {
     "list": ui_state(screen="incidents", slug="stale-lock-holder"),
     "run": ui_state(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
-    "ascii": ui_state(screen="run", ascii=True, side="canonical", finding=3),
+    "ascii": ui_state(screen="run", ascii=True, side="canonical", violation_index=3),
     "lost": ui_state(
-        screen="run", slug="no-such", process="nobody", toggle="none", finding=10_000, scroll=10_000, side="canonical"
+        screen="run",
+        slug="no-such",
+        process="nobody",
+        toggle="none",
+        violation_index=10_000,
+        scroll=10_000,
+        side="canonical",
     ),
 }
 
 
-def rows_of(name: str, view: IncidentView, ui: UiState, width: int = 120, height: int = 36) -> list[Row]:
+def render_rows(name: str, view: IncidentView, ui: UiState, width: int = 120, height: int = 36) -> list[Row]:
     rows: list[Row] = MODES.load_selector(name)(view, ui, width, height)
     return rows
 
 
 def text_of(name: str, view: IncidentView, ui: UiState = UIS["run"], width: int = 120, height: int = 36) -> list[str]:
-    return ["".join(text for text, _ in row) for row in rows_of(name, view, ui, width, height)]
+    return ["".join(text for text, _ in row) for row in render_rows(name, view, ui, width, height)]
 
 
 @pytest.mark.parametrize(
@@ -111,7 +128,7 @@ def test_rows_fit_their_pane_and_are_hashable(name: str, sizes: tuple[tuple[int,
         for kind, ui in UIS.items():
             for width, height in sizes:
                 where = (name, seen, kind, width, height)
-                rows = rows_of(name, view, ui, width, height)
+                rows = render_rows(name, view, ui, width, height)
                 assert len(rows) <= height, where
                 for row in rows:
                     text = "".join(text for text, _ in row)
@@ -133,13 +150,13 @@ def test_panels_preview_the_incident_and_fix_before_a_run() -> None:
     )
     card = VIEWS["not run"].card
     assert card is not None
-    assert next(texts[0] for key, _, texts in card.parts if key == "summary") in broken
+    assert next(texts[0] for key, _, texts in card.sections if key == "summary") in broken
     assert "fencing=on: " in canonical
     assert "lock=raft: " in canonical
     assert "ttl_ms" not in canonical
     lines = text_of("broken", VIEWS["not run"], width=60, height=5)
     assert [line for line in lines if line.strip()] == lines[:2]
-    cured_by_lock = replace(VIEWS["not run"], card=replace(card, cure=("lock=raft",)))
+    cured_by_lock = replace(VIEWS["not run"], card=replace(card, minimal_fix=("lock=raft",)))
     for view, first, other in (
         (VIEWS["not run"], "fencing=on: ", "lock=raft: "),
         (cured_by_lock, "lock=raft: ", "fencing=on: "),
@@ -152,9 +169,9 @@ def test_panels_preview_the_incident_and_fix_before_a_run() -> None:
 
 def test_settings_pane_counts_hidden_settings_and_describes_the_selected_one() -> None:
     assert OVER.card is not None
-    toggles = OVER.card.toggles
+    toggles = OVER.card.settings
     many = replace(
-        OVER, card=replace(OVER.card, toggles=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
+        OVER, card=replace(OVER.card, settings=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
     )
     short = text_of("toggles", many, width=60, height=5)
     assert f"setting 1 of {len(toggles)}" in short[0]
@@ -174,7 +191,7 @@ def test_only_a_double_charge_is_marked_bad() -> None:
     before, after = text_of("broken", incidents_at(1.6)), text_of("broken", OVER)
     assert not any("✖" in line for line in before)
     assert sum("2 ✖" in line for line in after) == 10
-    styles = {style for row in rows_of("broken", OVER, UIS["run"]) for _, style in row}
+    styles = {style for row in render_rows("broken", OVER, UIS["run"]) for _, style in row}
     assert "bad" in styles
 
 
@@ -224,7 +241,7 @@ def test_proxy_shows_its_link(src: str, dst: str, label: str) -> None:
     word = RecordLines("trace/x1.jsonl", 1, (stands,))
     for order in ((fate, word), (word, fate)):
         view = replace(incidents_at(1.6), runs={"broken": fold_all(run, order)})
-        (lane,) = [line for line in text_of("course", view) if "x1" in line]
+        (lane,) = [line for line in text_of("incident_timeline", view) if "x1" in line]
         assert lane.startswith(f" x1 ●  {label} ")
         (status,) = incident_status_rows(view, with_fields(UIS["run"], process="x1"), 80)
         assert f"x1 (proxy between {src} and {dst})" in "".join(text for text, _ in status)
@@ -266,7 +283,7 @@ def test_newest_rows_come_from_the_active_run() -> None:
 
 
 def test_lanes_show_pauses_and_fault_positions() -> None:
-    lines = text_of("course", incidents_at(1.6), width=100)
+    lines = text_of("incident_timeline", incidents_at(1.6), width=100)
     lane = next(line for line in lines if line.startswith("▸w1"))
     assert "‖Z" in lane
     assert lane.count("‖") > 10
@@ -277,16 +294,16 @@ def test_lanes_show_pauses_and_fault_positions() -> None:
 
 
 def test_selected_process_shows_its_trace_if_there_is_room() -> None:
-    lines = text_of("course", OVER, width=100, height=20)
+    lines = text_of("incident_timeline", OVER, width=100, height=20)
     place = lines.index(" w1 trace")
     assert "lock.lost" in lines[-1]
     assert len(lines) == 20
     assert all(" s  " in line for line in lines[place + 1 :])
-    assert " w1 trace" not in text_of("course", OVER, width=100, height=9)
+    assert " w1 trace" not in text_of("incident_timeline", OVER, width=100, height=9)
 
 
 def test_timelines_share_one_scale() -> None:
-    axis = text_of("course", OVER, width=160)[0]
+    axis = text_of("incident_timeline", OVER, width=160)[0]
     left, right = axis.split("│")
     assert left.split()[1:] == right.split()[1:]
 
@@ -295,7 +312,7 @@ def test_manual_fault_is_distinguished_from_spec_faults() -> None:
     run = incidents_at(1.6).runs["broken"]
     fault = FaultSeen(-1, "kill", "w2", "hand", None, run.went_ns + 10**9)
     view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, going=("broken",))
-    assert any("kill w2 (you)" in line for line in text_of("course", view, width=100))
+    assert any("kill w2 (you)" in line for line in text_of("incident_timeline", view, width=100))
     assert "modified manually" in text_of("broken", view)[0]
 
 
@@ -307,21 +324,21 @@ def test_settings_show_the_values_of_each_side() -> None:
 
 
 def test_pending_setting_is_not_attributed_to_the_last_run() -> None:
-    chosen = replace(OVER, chosen={"broken": {"fencing": "on", "ttl_ms": "500"}})
-    assert differing_toggles(chosen, "broken") == differing_toggles(OVER, "broken")
+    chosen = replace(OVER, overrides={"broken": {"fencing": "on", "ttl_ms": "500"}})
+    assert notable_settings(chosen, "broken") == notable_settings(OVER, "broken")
     heading, *lines = text_of("toggles", chosen)
     assert "→ next run" in heading
     assert next(line for line in lines if "fencing" in line).split() == ["▸", "fencing", "→on", "on", "live"]
     assert next(line for line in lines if "ttl_ms" in line).split() == ["ttl_ms", "→500", "1000"]
     begun = replace(chosen, runs={}, going=("broken",))
-    assert differing_toggles(begun, "broken")[0] == ("fencing", "on*", "warn")
+    assert notable_settings(begun, "broken")[0] == ("fencing", "on", True)
     assert "next run" not in text_of("toggles", begun)[0]
 
 
 def test_run_with_changed_settings_is_marked() -> None:
     broken = replace(OVER.runs["broken"], toggles={**OVER.runs["broken"].toggles, "ttl_ms": "500"})
     view = replace(OVER, runs={"broken": broken})
-    assert ("ttl_ms", "500*", "warn") in differing_toggles(view, "broken")
+    assert ("ttl_ms", "500", True) in notable_settings(view, "broken")
     assert next(line for line in text_of("toggles", view) if "ttl_ms" in line).split() == ["ttl_ms", "→1000", "1000"]
 
 
@@ -396,7 +413,7 @@ def test_run_state_texts() -> None:
     assert run_state_text(OVER, "broken") == ("FAIL  10 violations", "bad")
     assert short_run_state(OVER, "broken") == ("FAIL 10", "bad")
     assert short_run_state(OVER, "canonical") == ("PASS", "good")
-    assert run_state_text(replace(OVER, waiting=("canonical",)), "canonical")[0] == "queued"
+    assert run_state_text(replace(OVER, queued_sides=("canonical",)), "canonical")[0] == "queued"
     assert run_state_text(VIEWS["lost"], "broken")[0] == "ended without a verdict"
 
 
@@ -412,7 +429,7 @@ def test_long_names_are_truncated_at_the_front() -> None:
     rows_of_urls = {f"https://site.example/new/{number}": row for number in range(2)}
     view = replace(view, runs={"broken": replace(run, rows=rows_of_urls)})
     text = "\n".join(
-        "".join(part for part, _ in line) for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 20)
+        "".join(part for part, _ in line) for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 20)
     )
     assert "…ps://site.example/new/0 " in text
     assert "…ps://site.example/new/1 " in text
@@ -436,13 +453,13 @@ def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> No
         view, runs={"broken": replace(run, opened=replace(run.opened, view=declared), rows=rows, counters=())}
     )
     lines = [
-        "".join(part for part, _ in line).split() for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 20)
+        "".join(part for part, _ in line).split() for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 20)
     ]
     assert ["alike", "db1", "db2", "db1", "db2", "✓"] in lines
     assert ["apart", "v1", "v2", "✖"] in lines
     assert ["alone", "·", "v3"] in lines
     short = [
-        "".join(part for part, _ in line).split() for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 4)
+        "".join(part for part, _ in line).split() for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 4)
     ]
     assert ["apart", "v1", "v2", "✖"] in short  # bad rows stay visible
 
@@ -457,7 +474,7 @@ def test_earlier_run_with_other_rows_takes_no_space() -> None:
     view = replace(both, runs={"broken": broken, "canonical": earlier})
     for side, other in (("broken", "other-"), ("canonical", " order-")):
         text = "\n".join(
-            "".join(part for part, _ in line) for line in run_panel.rows_of(view, side, UIS["run"], 100, 20)
+            "".join(part for part, _ in line) for line in run_panel.render_rows(view, side, UIS["run"], 100, 20)
         )
         assert other not in text
         assert "order-" in text

@@ -29,29 +29,35 @@ def test_many_processes_are_counted_by_glyph() -> None:
 
 def test_starting_run_is_not_shown_as_no_runs() -> None:
     assert told(IncidentView()).strip() == "no runs yet"
-    assert told(IncidentView(waiting=("broken",))).strip() == "starting a run"
+    assert told(IncidentView(queued_sides=("broken",))).strip() == "starting a run"
     assert told(IncidentView(runs={"broken": RunView()})).strip() == "the run stopped before it wrote any records"
 
 
 @pytest.mark.parametrize(
-    ("verdict", "count", "as_card", "said"),
+    ("verdict", "count", "baseline_violations", "said"),
     [
         ("PASS", 0, 10, "FAIL 10 → PASS, fixed"),
         ("FAIL", 1_003, 2_010, "FAIL 2 010 → FAIL 1 003, not fixed"),
         ("PASS", 0, 0, "PASS"),
     ],
 )
-def test_changed_setting_is_shown_with_its_result(verdict: str, count: int, as_card: int, said: str) -> None:
+def test_changed_setting_is_shown_with_its_result(
+    verdict: str, count: int, baseline_violations: int, said: str
+) -> None:
     view = incidents_at()
     run = view.runs["broken"]
     assert run.outcome is not None
     toggles = run.outcome.toggles | {"fencing": "on"}
     outcome = replace(run.outcome, toggles=toggles, verdict=verdict, violations=Violations(count, {}, ()))
-    view = replace(view, runs={**view.runs, "broken": replace(run, toggles=toggles, outcome=outcome)}, as_card=as_card)
+    view = replace(
+        view,
+        runs={**view.runs, "broken": replace(run, toggles=toggles, outcome=outcome)},
+        baseline_violations=baseline_violations,
+    )
     assert told(view).strip() == f"BROKEN fencing off → on: {said}"
     assert told(replace(view, going=("broken",))).startswith("▸BROKEN [")
     assert view.card is not None
-    half = replace(view, card=replace(view.card, cure=("fencing=on", "lock=raft")))
+    half = replace(view, card=replace(view.card, minimal_fix=("fencing=on", "lock=raft")))
     assert (
         told(half).strip()
         == f"BROKEN fencing off → on: {said.replace('fixed', 'partial fix') if verdict == 'PASS' else said}"
@@ -77,7 +83,9 @@ def test_result_of_many_settings_is_not_truncated(turned: dict[str, str], named:
         run.outcome, toggles=run.outcome.toggles | turned, verdict="PASS", violations=Violations(0, {}, ())
     )
     view = replace(
-        view, runs={**view.runs, "broken": replace(run, toggles=outcome.toggles, outcome=outcome)}, as_card=10
+        view,
+        runs={**view.runs, "broken": replace(run, toggles=outcome.toggles, outcome=outcome)},
+        baseline_violations=10,
     )
     assert told(view).strip() == f"BROKEN {named}: FAIL 10 → PASS, fixed"
 
@@ -87,8 +95,8 @@ def test_late_fix_in_a_manual_run_is_explained() -> None:
     run = over.runs["broken"]
     assert run.outcome is not None
     over = replace(over, runs={"broken": replace(run, outcome=replace(run.outcome, by_hand=("set fencing=on",)))})
-    as_card, late = with_late_setting(over)
-    assert told(as_card).startswith("▸BROKEN [")
+    baseline_violations, late = with_late_setting(over)
+    assert told(baseline_violations).startswith("▸BROKEN [")
     assert told(late).strip() == "BROKEN fencing=on was set mid-run: holds taken before never expire"
 
 
@@ -97,7 +105,10 @@ def test_inconclusive_manual_run_lists_unmet_conditions() -> None:
     run = over.runs["broken"]
     assert run.outcome is not None
     outcome = replace(
-        run.outcome, by_hand=("pause w1",), verdict="VACUOUS", coverage={"w1 slept": True, "w2 took its locks": False}
+        run.outcome,
+        by_hand=("pause w1",),
+        verdict="VACUOUS",
+        coverage={"w1 slept": True, "w2 took its locks": False},
     )
     view = replace(over, runs={"broken": replace(run, outcome=outcome)})
     assert told(view).strip() == "BROKEN inconclusive. Not met: w2 took its locks"

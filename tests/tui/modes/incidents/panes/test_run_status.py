@@ -3,11 +3,11 @@
 from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at
-from tui.modes.incidents.panes.run_status import state_of
+from tui.modes.incidents.panes.run_status import display_state
 
 
 def test_stopped_run_has_no_running_processes() -> None:
     run = incidents_at(0.1, ("broken",)).runs["broken"]
     working = next(process for process in run.processes.values() if process.state == "up")
-    assert state_of(working, run) == "up"
-    assert state_of(working, replace(run, lost="it was stopped early")) == "left"
+    assert display_state(working, run) == "up"
+    assert display_state(working, replace(run, lost="it was stopped early")) == "exited"

@@ -10,7 +10,7 @@ from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import old_configuration, seedless, view_of
 from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.incidents.panes import broken
-from tui.modes.incidents.panes.run_panel import drawing
+from tui.modes.incidents.panes.run_panel import render_diagram
 from tui.modes.incidents.panes.servers import current_activity, racks
 from tui.state import UiState
 
@@ -43,8 +43,8 @@ def test_racks_are_columns_of_servers() -> None:
 
 def test_racks_are_not_drawn_too_narrow_for_server_states() -> None:
     run = seedless()
-    assert drawing(run, [run], UiState(), 48, 8) is not None
-    assert drawing(run, [run], UiState(), 36, 8) is None
+    assert render_diagram(run, [run], UiState(), 48, 8) is not None
+    assert render_diagram(run, [run], UiState(), 36, 8) is None
 
 
 def test_small_pane_uses_one_line_per_server() -> None:

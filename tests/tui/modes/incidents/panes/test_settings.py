@@ -7,7 +7,7 @@ import pytest
 from scenarios.catalog import Entry, entries
 from tests.tui.builders import ui_state
 from tests.tui.row_text import lines
-from tui.modes.incidents.panes.settings import cells_wanted, rows
+from tui.modes.incidents.panes.settings import preferred_width, rows
 from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
@@ -18,10 +18,10 @@ from tui.state import UiState
 )
 def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
     untouched = IncidentView(card=build_incident_card(found))
-    other = next(toggle for toggle in untouched.toggles if toggle.broken != toggle.canonical)
-    turned = IncidentView(card=untouched.card, chosen={"broken": {other.name: other.canonical}})
+    other = next(toggle for toggle in untouched.settings if toggle.broken != toggle.fixed)
+    turned = IncidentView(card=untouched.card, overrides={"broken": {other.name: other.fixed}})
     for view in (untouched, turned):
-        narrow, wide = (lines(rows(view, UiState(screen="run"), width, 4)) for width in (cells_wanted(view), 200))
+        narrow, wide = (lines(rows(view, UiState(screen="run"), width, 4)) for width in (preferred_width(view), 200))
         assert [line.rstrip() for line in narrow] == [line.rstrip() for line in wide]
     assert "→ next run" in wide[0]
 
@@ -31,7 +31,7 @@ def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
 )
 def test_description_is_complete_on_a_small_terminal(found: Entry) -> None:
     view = IncidentView(card=build_incident_card(found))
-    for toggle in view.toggles:
+    for toggle in view.settings:
         told = lines(rows(view, ui_state(screen="run", toggle=toggle.name), 78, 6))
         assert " ".join(toggle.help.split()) in " ".join(" ".join(told).split())
         assert any(line.startswith(f"▸ {toggle.name} ") for line in told)

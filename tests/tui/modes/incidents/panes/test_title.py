@@ -41,7 +41,9 @@ def test_progress_fits_beside_the_longest_name() -> None:
     view = incidents_at(1.6)
     assert view.card is not None
     long = replace(
-        view, card=replace(view.card, n=16, slug="idempotency-key-collision"), expected_s=dict.fromkeys(view.runs, 3.0)
+        view,
+        card=replace(view.card, number=16, slug="idempotency-key-collision"),
+        expected_s=dict.fromkeys(view.runs, 3.0),
     )
     assert text_of("incident_title", long, width=80)[0].startswith(" ╱╱ 16 idempotency-key-collision │ both 2/~3 s ")
 
@@ -49,7 +51,7 @@ def test_progress_fits_beside_the_longest_name() -> None:
 def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
     view = incidents_at(1.6)
     assert view.card is not None
-    card = replace(view.card, n=10, slug="local-quorum-divergence")
+    card = replace(view.card, number=10, slug="local-quorum-divergence")
     over = incidents_at().runs["broken"]
     alone = replace(
         view, card=card, runs={**view.runs, "broken": over}, going=("canonical",), expected_s={"canonical": 24.0}
@@ -58,14 +60,14 @@ def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
 
 
 def test_manual_badge_is_shown_beside_an_earlier_run() -> None:
-    earlier = replace(beside("canonical", seed=77), by_hand=("broken",))
+    earlier = replace(beside("canonical", seed=77), manual_sides=("broken",))
     assert text_of("incident_title", earlier, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ MANUAL "
     )
 
 
 def test_manual_run_verdict_comes_first_on_a_small_terminal() -> None:
-    view = replace(incidents_at(sides=("broken",)), by_hand=("broken",))
+    view = replace(incidents_at(sides=("broken",)), manual_sides=("broken",))
     assert text_of("incident_title", view, width=80)[0].startswith(" ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ ")
     assert "│ MANUAL │ broken FAIL 10" in text_of("incident_title", view, width=200)[0]
 

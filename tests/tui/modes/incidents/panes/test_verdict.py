@@ -10,17 +10,17 @@ from tests.tui.modes.incidents.panes.test_panes import OVER, UIS, VIEWS, text_of
 
 
 def test_verdict_shows_records_and_coverage() -> None:
-    lines = text_of("findings", OVER, with_fields(UIS["run"], finding=1))
+    lines = text_of("incident_verdict", OVER, with_fields(UIS["run"], violation_index=1))
     assert lines[0].startswith(" broken FAIL  10 violations   10 × duplicate charge")
     assert sum(line.startswith(" ✓ ") for line in lines) == 2
     assert any(line.startswith("▸✖ ") and "ledger/payd.jsonl:" in line for line in lines)
-    assert "! payd ended with 1" in "\n".join(text_of("findings", VIEWS["error"]))
+    assert "! payd ended with 1" in "\n".join(text_of("incident_verdict", VIEWS["error"]))
 
 
 def test_metrics_are_complete_or_omitted() -> None:
-    whole = text_of("findings", OVER)[0]
+    whole = text_of("incident_verdict", OVER)[0]
     for width in range(60, len(whole) + 2):
-        cut = text_of("findings", OVER, width=width)[0]
+        cut = text_of("incident_verdict", OVER, width=width)[0]
         assert whole.startswith(cut)
         assert cut == whole or whole[len(cut) :].startswith("   ")
 
@@ -32,7 +32,7 @@ def test_rule_names_are_complete_or_counted() -> None:
     view = replace(
         OVER, runs={**OVER.runs, "broken": replace(run, outcome=replace(run.outcome, violations=violations))}
     )
-    heads = {width: text_of("findings", view, width=width)[0].rstrip() for width in (200, 60, 30)}
+    heads = {width: text_of("incident_verdict", view, width=width)[0].rstrip() for width in (200, 60, 30)}
     assert "67 × lost write, 2 × removed alive" in heads[200]
     assert "   67 × lost write +1   " in heads[60]
     assert heads[30].endswith("violations")
@@ -46,13 +46,13 @@ def test_large_numbers_match_the_verdict_format() -> None:
     )
     view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
     assert (
-        text_of("findings", view)[0].rstrip()
+        text_of("incident_verdict", view)[0].rstrip()
         == " broken FAIL  2 015 violations   2 015 × mailed twice   mails 4 035   rate 7.5"
     )
 
 
 def test_placeholder_before_the_verdict_is_complete() -> None:
-    told = text_of("findings", VIEWS["going"], width=54, height=4)
+    told = text_of("incident_verdict", VIEWS["going"], width=54, height=4)
     assert " ".join(" ".join(told).split()).endswith("the verdict is computed from the records after the run")
 
 
@@ -68,11 +68,16 @@ def test_conditions_are_complete_or_counted() -> None:
     )
     view = replace(OVER, runs={"broken": replace(run, outcome=outcome)})
     for height in (4, 5, 6):
-        told = text_of("findings", view, width=60, height=height)
+        told = text_of("incident_verdict", view, width=60, height=height)
         assert long in " ".join(" ".join(told).split())
         assert len(told) <= height
-    assert [line.strip() for line in text_of("findings", view, width=60, height=4)][-1] == "✓ 2 more"
-    assert [line.split()[0] for line in text_of("findings", view, width=60, height=5)[1:]] == ["✓", "✓", "✗", "within"]
+    assert [line.strip() for line in text_of("incident_verdict", view, width=60, height=4)][-1] == "✓ 2 more"
+    assert [line.split()[0] for line in text_of("incident_verdict", view, width=60, height=5)[1:]] == [
+        "✓",
+        "✓",
+        "✗",
+        "within",
+    ]
 
 
 def test_violations_wrap_in_a_narrow_pane() -> None:
@@ -83,10 +88,10 @@ def test_violations_wrap_in_a_narrow_pane() -> None:
     outcome = replace(run.outcome, violations=replace(run.outcome.violations, evidence=evidence))
     view = replace(OVER, runs={**OVER.runs, "broken": replace(run, outcome=outcome)})
     for finding in (0, 1, len(evidence) - 1):
-        told = text_of("findings", view, with_fields(UIS["run"], finding=finding), width=60, height=4)
+        told = text_of("incident_verdict", view, with_fields(UIS["run"], violation_index=finding), width=60, height=4)
         assert long in " ".join(" ".join(told).split())
         assert len(told) <= 4
     for height in range(5, 12):
-        told = " ".join(" ".join(text_of("findings", view, UIS["run"], width=60, height=height)).split())
+        told = " ".join(" ".join(text_of("incident_verdict", view, UIS["run"], width=60, height=height)).split())
         assert told.count("✖") == told.count(long) > 0, "the others, too"
         assert "…" not in told
