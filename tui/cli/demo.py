@@ -65,7 +65,9 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 @click.option(
     "--rehearse", is_flag=True, help="Run and record each incident without the UI, and report which are ready."
 )
-@click.option("--recorded", is_flag=True, help="Replay the latest recorded pairs instead of running the incidents.")
+@click.option(
+    "--recorded", is_flag=True, help="Replay recorded runs (see --rehearse) instead of running the incidents."
+)
 @click.option("--theme", default="", help="Color theme: a Textual theme, deuteranopia or tritanopia.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
 @RUNS
@@ -187,7 +189,7 @@ def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:
 
     if missing := [slug for slug in slugs if last_good_pair(runs, slug) is None]:
         raise UsageError(
-            f"no recorded pair of {', '.join(missing)}: run faultline demo --rehearse --only {','.join(missing)}"
+            f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {','.join(missing)}"
         )
 
 

@@ -45,7 +45,7 @@ SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incid
 SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
 OPTIONAL_SLUG = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # "" if omitted
 JSON = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-_RUNS_HELP = "Directory for run records. The newest 200 runs (at most 1 GiB) and all runs in use are kept."
+_RUNS_HELP = "Directory for run records. Old runs are deleted beyond 200 runs or 1 GiB, unless they are in use."
 RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
 _BACKENDS_HELP = (
     "Use an external server: redis=redis://USER:PASSWORD@HOST:PORT/0, mqtt=mqtt://…, "

@@ -15,7 +15,7 @@ from tui.cli.wrapping import wrap_report
 def command(runs: str, as_json: bool) -> int:
     """List the incidents by family, with their latest verdicts.
 
-    An invalid incident spec is reported, and the exit code is 2.
+    The exit code is 2 if an incident spec is invalid.
     """
     from scenarios.catalog import entries, errors_of_unlisted, read_all
     from scenarios.verdict.report import format_incident_list, incident_list_to_json

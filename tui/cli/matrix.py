@@ -34,15 +34,19 @@ if TYPE_CHECKING:
 
 @click.command("matrix", epilog=SLUG_HELP)
 @SLUG
-@click.option("--save", is_flag=True, help="Also search for the minimal fix, and save the results for drill debriefs.")
+@click.option(
+    "--save",
+    is_flag=True,
+    help="Also find the smallest set of changes that fixes the incident, and save the results for drill debriefs.",
+)
 @run_options
 def command(
     slug: str, save: bool, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool
 ) -> int:
     """Test an incident's mitigations one at a time.
 
-    Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. If the
-    incident spec crosses two settings, every combination of their values runs too.
+    Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. For some
+    incidents, it also runs every combination of the values of two related settings.
     """
     from scenarios.card.model import resolve_settings
     from scenarios.catalog import load

@@ -34,8 +34,8 @@ def command(
 ) -> int:
     """Run an incident's metamorphic tests.
 
-    Each test is a variation of the incident whose verdict follows from the root cause. The actual verdict is compared
-    with the expected one.
+    Each test runs the incident with different settings, and checks that the verdict is the one that the root cause
+    predicts.
     """
     from scenarios.card.model import resolve_settings
     from scenarios.catalog import load

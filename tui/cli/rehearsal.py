@@ -135,5 +135,5 @@ def describe_fallback(runs: Path, slug: str) -> str:
     """Describe what the demo will show if the incident fails again."""
     recorded_pair = last_good_pair(runs, slug)
     if recorded_pair is None:
-        return "no recorded pair to fall back on: rehearse again, or skip this incident"
-    return f"if the incident fails again, the demo replays the pair {recording_label(str(recorded_pair[0]))}"
+        return "there is no recording to fall back on: rehearse again, or skip this incident"
+    return f"if the incident fails again, the demo replays the runs {recording_label(str(recorded_pair[0]))}"

@@ -22,23 +22,23 @@ from tui.cli.wrapping import wrap_report
 
 @click.command("run", epilog=SLUG_HELP)
 @SLUG
-@click.option(
-    "--variant", type=VariantChoice(), default="broken", show_default=True, help="Run without or with the fix."
-)
+@click.option("--variant", type=VariantChoice(), default="broken", show_default=True, help="The variant to run.")
 @click.option(
     "--set", "settings", multiple=True, metavar="SETTING=VALUE", help="Override a setting of the variant (repeatable)."
 )
 @click.option("--watch", is_flag=True, help="Show the run in the interactive dashboard.")
 @click.option("--lines", is_flag=True, help="Print events as plain text, for screen readers and braille displays.")
-@click.option("--theme", default="", help="With --watch: a Textual theme, paper, deuteranopia or tritanopia.")
-@click.option("--ascii", "ascii_only", is_flag=True, help="With --watch: draw with ASCII characters only.")
+@click.option(
+    "--theme", default="", help="Color theme for --watch: a Textual theme, paper, deuteranopia or tritanopia."
+)
+@click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols with --watch.")
 @click.option(
     "--without",
     multiple=True,
     type=click.Choice(["faults", "workload"], case_sensitive=False),
     help="Omit the faults or the workload. The expected verdict is then VACUOUS (nothing was tested).",
 )
-@click.option("--exact", is_flag=True, help="Use the original incident report's timing instead of scaled timing.")
+@click.option("--exact", is_flag=True, help="Use the exact durations of the incident's original report.")
 @run_options
 def command(
     slug: str,

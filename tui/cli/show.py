@@ -13,7 +13,7 @@ from tui.cli.wrapping import wrap_report
 @SLUG
 @JSON
 def command(slug: str, as_json: bool) -> int:
-    """Describe an incident: report, settings, faults, what to watch, and errata."""
+    """Describe an incident: its original report, settings, faults and symptoms."""
     from scenarios.catalog import entry
     from scenarios.verdict.report import format_report_row, format_spec, report_row_to_json, spec_to_json
 

@@ -115,7 +115,7 @@ def test_rehearsal_reports_readiness_and_fallbacks(
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("stale-lock-holder          broken VACUOUS, fixed VACUOUS")
     assert lines[0].endswith("NOT READY")
-    assert "no recorded pair" in lines[1]
+    assert "no recording" in lines[1]
     assert lines[-1] == "to skip the failed incidents: faultline demo --only election-storm"
 
     kept = tmp_path / "20261222-091203.123-stale-lock-holder-broken"
@@ -139,7 +139,7 @@ def test_recorded_demo_requires_saved_pairs(
 ) -> None:
     assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == USAGE
     said = capsys.readouterr().err
-    assert "no recorded pair of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
+    assert "no recorded runs of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
     monkeypatch.setattr("scenarios.verdict.verdicts.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
     # With the pairs present, only the terminal is missing.
     assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT

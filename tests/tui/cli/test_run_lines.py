@@ -17,7 +17,7 @@ def test_run_is_announced_and_checked(tmp_path: Path, capsys: pytest.CaptureFixt
     told = capsys.readouterr().out.splitlines()
     assert all(line.isascii() and line.isprintable() and line[0] != " " for line in told)
     # Longer than 2.5 seconds if the machine is busy and the run is scaled.
-    assert re.search(r"broken: w1 is paused for [\d.]+ seconds: w1 holds all ten locks", "\n".join(told))
+    assert re.search(r"Broken run: w1 is paused for [\d.]+ seconds: w1 holds all ten locks", "\n".join(told))
     assert any(line.startswith("stale-lock-holder, broken, FAIL, 10 violations") for line in told)
 
 

@@ -133,7 +133,7 @@ class DemoController(Controller):
             if run is not None and run.over and not view.is_from_earlier_session(side):
                 verdict = run.outcome.verdict if run.outcome is not None else "no verdict"
                 if verdict != EXPECTED[side]:
-                    return f"the {variant_name(side)} run ended with {verdict}"
+                    return f"the {variant_name(side)} run ended with {verdict} instead of {EXPECTED[side]}"
             is_delayed = is_delayed or (side in view.going and (run is None or not run.went_ns))
         self._start_delay_s = self._start_delay_s + 1 if is_delayed else 0
         return "the run did not start" if self._start_delay_s > START_TIMEOUT_S else ""

@@ -33,7 +33,7 @@ ACTIONS = (
         shown="n",
         group="stage",
         label="Next",
-        about="Go to the next step, or to the next incident after the lesson. Also →, enter and pgdn.",
+        about="Go to the next step, or to the next incident after the lesson. You can also press →, enter or pgdn.",
     ),
     Action(
         name="freeze-runs",
@@ -42,7 +42,7 @@ ACTIONS = (
         shown="space",
         group="stage",
         label="Freeze",
-        about="Freeze the run, including its clocks. Press again or go to the next step to resume.",
+        about="Freeze the run, including its clocks. To resume, press space again or go to the next step.",
     ),
     Action(
         name="agenda-select",
@@ -51,7 +51,7 @@ ACTIONS = (
         shown="enter",
         group="stage",
         label="Select",
-        about="In the list: go to the selected incident. Otherwise: next step.",
+        about="Go to the next step. If the incident list is open, go to the selected incident.",
     ),
     Action(
         name="agenda",
@@ -60,7 +60,7 @@ ACTIONS = (
         shown="esc",
         group="stage",
         label="List",
-        about="List the demo's incidents and the elapsed time. ↑ ↓ select, enter opens, other keys close.",
+        about="List the demo's incidents and the elapsed time. Select one with ↑ or ↓, then press enter.",
     ),
     Action(
         name="agenda-up",
@@ -69,7 +69,7 @@ ACTIONS = (
         shown="↑",
         group="stage",
         label="Up",
-        about="In the list: select the previous incident.",
+        about="Select the previous entry in the incident list.",
     ),
     Action(
         name="agenda-down",
@@ -78,7 +78,7 @@ ACTIONS = (
         shown="↓",
         group="stage",
         label="Down",
-        about="In the list: select the next incident.",
+        about="Select the next entry in the incident list.",
     ),
     Action(
         name="previous-step",
@@ -87,7 +87,7 @@ ACTIONS = (
         shown="p",
         group="stage",
         label="Back",
-        about="Show the previous step without stopping the run. Also ← and pgup.",
+        about="Show the previous step without stopping the run. You can also press ← or pgup.",
     ),
     Action(
         name="restart-incident",
@@ -105,7 +105,7 @@ ACTIONS = (
         shown="V",
         group="stage",
         label="Recorded",
-        about="Show the latest recorded broken and fixed runs that had the expected verdicts.",
+        about="Replay the latest recording in which the broken run failed and the fixed run passed.",
     ),
     Action(
         name="next-incident",

@@ -15,6 +15,10 @@ from tui.modes.incidents.view import IncidentView
 from tui.state import PreviewLine, hints
 
 VERBS = ("pause", "crash", "restart", "resume", "heal", "set", "partition", "isolate", "latency", "loss", *RUN_BY_NAME)
+SET_HELP = "Change a live setting now, or any setting for the next run."  # the verb's own help describes the lab
+# The space below the prompt in an 80-column terminal.
+PREVIEW_ROWS = 2
+PREVIEW_WIDTH = 79
 
 
 def command_dialect(view: IncidentView, side: str) -> Dialect:
@@ -31,14 +35,16 @@ def preview_lines(view: IncidentView, side: str, text: str) -> tuple[PreviewLine
     next_words = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in completions(view, side, text)]
     lines = ["  ".join(next_words)] if next_words else []
     verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
-    if verb is not None and verb.name in VERBS:
-        lines.append(f"{verb.usage} — {verb.help}")
     if " " in text.strip():
         try:
             effect = parse(text, command_dialect(view, side)).predicted_effect()
             lines = [effect, *lines] if effect else lines
         except UsageError as error:
             return (*hints(*lines[: bool(next_words)]), PreviewLine(str(error), "warning"))
+    if verb is not None and verb.name in VERBS and len(lines) < PREVIEW_ROWS:
+        description = f"{verb.usage} — {SET_HELP if verb.name == 'set' else verb.help}"
+        # A description can wrap only if it is the only line. Otherwise a long one would be truncated.
+        lines.append(verb.usage if lines and len(description) > PREVIEW_WIDTH else description)
     return hints(*lines)
 
 

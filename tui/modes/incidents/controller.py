@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 SCREENS = ("incidents", "run")
 WRITE_VERB = "write:"
-WRITE_HINT = "space or enter sends the word · esc closes"
+WRITE_HINT = "Press space or enter to send each word, or esc to stop typing."
 
 
 class IncidentController(Controller):
@@ -337,7 +337,7 @@ class IncidentController(Controller):
             self._dashboard.say("this incident has no settings", bad=True)
             return
         if view.accepts_commands(self._state.side) and not setting.live:
-            self._dashboard.say(f"{setting.name} is not a live setting: change it after the run ends", bad=True)
+            self._dashboard.say(f"{setting.name} cannot change during a run: change it after the run ends", bad=True)
             return
         values = view.next_values(setting, self._state.side)
         if view.accepts_commands(self._state.side):

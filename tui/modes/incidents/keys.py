@@ -40,7 +40,7 @@ ACTIONS = (
         shown="5",
         group="screens",
         label="Incidents",
-        about="The incident catalog. From a run: return to the list.",
+        about="Show the incident catalog.",
         keywords="run real incidents, broken and fixed",
         order=5,
     ),
@@ -144,7 +144,7 @@ ACTIONS = (
         group="incidents",
         label="Setting",
         who="runner",
-        about="Change the selected setting. Live settings apply immediately, others to the next run.",
+        about="Change the selected setting. A live setting changes immediately. Other settings apply to the next run.",
         keywords="change a setting",
     ),
     Action(
@@ -154,7 +154,7 @@ ACTIONS = (
         shown="enter",
         group="incidents",
         label="Records",
-        about="Show the raw records of the selected violation. In the comparison: show all rows.",
+        about="Show the raw records of the selected violation. In the DIFFERENCES pane, show the full tables.",
         keywords="see the evidence for a violation",
     ),
     Action(
@@ -221,7 +221,7 @@ ACTIONS = (
         group="incidents",
         label="Write",
         who="runner",
-        about="Type into the selected editor process; esc stops. Only in collaborative editing incidents.",
+        about="In a collaborative editing incident, type into the selected editor. Press esc to stop typing.",
     ),
     Action(
         name="act-command",
@@ -243,7 +243,7 @@ ACTIONS = (
         group="incidents",
         label="Inject",
         who="runner",
-        about="In a manual run: inject the fault from the original incident.",
+        about="In a manual run, inject the fault that the incident normally injects at this point.",
     ),
     Action(
         name="skip-fault",
@@ -253,7 +253,7 @@ ACTIONS = (
         group="incidents",
         label="Skip",
         who="runner",
-        about="In a manual run: skip the fault and continue.",
+        about="In a manual run, skip the fault and continue.",
     ),
 )
 

@@ -239,7 +239,7 @@ class IncidentRuns:
             await self._idle.wait()  # the previous run has its verdict and is only shutting down
         if (running := self.view.running_view) is not None:
             if running.slug == slug:
-                raise UsageError("a run is in progress: press s to stop it")
+                raise UsageError("a run is already in progress: press s to stop it first")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
         spec = _implemented_spec(slug)
         overrides = self._view_of(slug).overrides
@@ -248,7 +248,7 @@ class IncidentRuns:
         answers = None if manual or len(requested) < len(SIDES) else self._view_of(slug).answers_to_repeat
         if manual and not self._has_faults(slug, requested[0], spec):
             self._update_view(slug, overrides=overrides)  # nothing runs, so restore the settings
-            raise UsageError("no fault to inject: press t to change a setting, or v to run both")
+            raise UsageError("these settings inject no faults: press t to change one, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
         min_scale = max(

@@ -26,7 +26,9 @@ from tui.state import ModeView
 
 SIDES = ("broken", "canonical")
 EXPECTED = {"broken": "FAIL", "canonical": "PASS"}  # verdicts of a pair that reproduces the incident and its fix
-COMPARISON_PANE = 6  # position on the run screen; panes 1 and 2 are the run panels
+# Positions on the run screen. Panes 1 and 2 are the run panels.
+TIMELINE_PANE = 3
+COMPARISON_PANE = 6
 RUN_OVERHEAD_S = 1.5  # typical overhead of starting servers and processes and running the oracle
 
 

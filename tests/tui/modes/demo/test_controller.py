@@ -285,7 +285,7 @@ async def test_inconclusive_run_falls_back_to_a_recording_at_its_step() -> None:
     for _ in range(3):
         stage.keys.replace_failing_run()
         await stage.settled()
-    assert stage.said == ["the broken run ended with VACUOUS: showing a recording instead"]
+    assert stage.said == ["the broken run ended with VACUOUS instead of FAIL: showing a recording instead"]
     assert stage.asked[-1] == "show broken canonical"
     assert stage.asked.count("show broken canonical") == 1
     stage.close()

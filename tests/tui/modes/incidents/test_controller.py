@@ -17,6 +17,7 @@ from scenarios.watch.run_view import AskedFault, ProcessSeen
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
+from tui.modes.incidents import commands
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.screens.catalog import IncidentsScreen
@@ -25,10 +26,11 @@ from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.modes.lab.screens.live import LiveScreen
 from tui.shell.action import Action
+from tui.shell.footer import prompt_rows
 from tui.shell.keyboard import Keyboard
 from tui.shell.painter import Pane
 from tui.shell.store import Store
-from tui.state import StatusText, UiState
+from tui.state import Prompt, StatusText, UiState
 
 SLUG = "stale-lock-holder"
 PANES = {"incidents": IncidentsScreen.PANES, "run": RunScreen.PANES}
@@ -410,3 +412,14 @@ def test_manual_prompt_is_answered_with_one_key() -> None:
     assert Bench(view).press("space").incident_runs.asked == [("broken", "nothing")]
     assert Bench(view).press("g", "3").incident_runs.asked == [("broken", "pause w1 3s")]
     assert Bench(going).press("space").incident_runs.asked == []
+
+
+@pytest.mark.parametrize("verb", commands.VERBS)
+@pytest.mark.parametrize("suffix", ["", " "])
+def test_command_preview_is_not_truncated_at_80_columns(verb, suffix):
+    prompt = Prompt(
+        "run:", "broken:", preview=commands.preview_lines(with_a_proxy(), "broken", verb + suffix), value=""
+    )
+    shown = " ".join(text for row in prompt_rows(prompt, 80, 3)[1:] for text, _ in row)
+    assert shown.split() == " ".join(line.text for line in prompt.preview).split()
+    assert verb in shown

@@ -113,7 +113,7 @@ async def test_tried_setting_is_reset_when_both_sides_run(tmp_path: Path, monkey
         calm.setattr(
             runs_module, "condition_holds", lambda *_: False
         )  # no fault would be injected, so nothing runs or is reset
-        with pytest.raises(UsageError, match="no fault to inject"):
+        with pytest.raises(UsageError, match="inject no faults"):
             await runs.run(SLUG, ("broken",), manual=True)
     assert runs.view.overrides == {"broken": {"fencing": "off"}}
     runs.override_setting(SLUG, "broken", "ttl_ms", "500")  # not tried yet
@@ -354,7 +354,7 @@ async def test_startup_failure_is_reported(tmp_path: Path, refused_port: int) ->
 
 async def test_manual_run_needs_a_fault(tmp_path: Path) -> None:
     harness = await opened(tmp_path, scale=1.0)
-    with pytest.raises(UsageError, match="no fault to inject"):
+    with pytest.raises(UsageError, match="inject no faults"):
         await harness.incident_runs.run("bloom-skips-urls", ("broken",), manual=True)
 
 

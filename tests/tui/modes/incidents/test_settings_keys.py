@@ -31,7 +31,7 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
     )  # starting a run selects a live setting
     cold.store.act(SelectionChanged("toggle", "ttl_ms"))
     assert (cold.ui.of(IncidentState).turn, cold.press("t").incident_runs.asked) == ((), [])
-    assert cold.said == ["ttl_ms is not a live setting: change it after the run ends"]
+    assert cold.said == ["ttl_ms cannot change during a run: change it after the run ends"]
 
 
 def test_cycling_skips_incompatible_values() -> None:

@@ -5,6 +5,8 @@ The text follows the records and the verdict. An inconclusive run is reported as
 
 from __future__ import annotations
 
+import re
+
 from scenarios.records.outcome import variant_name
 from scenarios.watch.demo import current_caption
 from tui.modes.demo.panes.steps import describe_queued_start, visible_view
@@ -16,14 +18,21 @@ from tui.widgets.drawing.spans import count, fit, wrapped
 
 RETRY_HINT = "Press A to run it again, or V to show the recording."
 _LINES_MAX = 2
+_SENTENCE_END = re.compile(r"(?<=\.) ")
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the narration in at most two rows."""
+    """Render the narration in at most two rows. Omit the last sentences rather than truncate one."""
     text, style = _sentence(visible_view(view, ui), ui)
-    return fit(
-        wrapped(text, width - 4, style, "   ", lines_max=max(1, min(_LINES_MAX, height))), width, height, ascii=ui.ascii
-    )
+    lines_max = max(1, min(_LINES_MAX, height))
+    sentences = _SENTENCE_END.split(text)
+    while len(sentences) > 1 and len(_wrap(sentences, style, width, lines_max + 1)) > lines_max:
+        sentences.pop()
+    return fit(_wrap(sentences, style, width, lines_max), width, height, ascii=ui.ascii)
+
+
+def _wrap(sentences: list[str], style: str, width: int, lines_max: int) -> list[Row]:
+    return wrapped(" ".join(sentences), width - 4, style, "   ", lines_max=lines_max)
 
 
 def _sentence(view: IncidentView, ui: UiState) -> Sentence:
@@ -67,7 +76,7 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     if not run.over:
         no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
         return (
-            ("The same scenario, with the fix applied.", "text")
+            ("This run repeats the same scenario with the fix applied.", "text")
             if no_active_fault
             else describe_progress(view, side, run)
         )
@@ -76,7 +85,7 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     verdict = run.outcome.verdict
     violations = run.outcome.violations
     if verdict == "FAIL" and violations.evidence:
-        return f"{count(violations.count, 'violation')}. First: {violations.evidence[0].text}", "bad"
+        return f"The run had {count(violations.count, 'violation')}. Example: {violations.evidence[0].text}", "bad"
     if verdict == "PASS":
         return "The run passed the same test with no violations.", "good"
     return f"The {variant_name(side)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
@@ -87,7 +96,7 @@ def _sentence_of_lesson(view: IncidentView) -> Sentence:
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
         same = "faults" if view.runs["broken"].faults else "load"
         violations = count(view.pair[0].violations.count, "violation")
-        return f"Same {same}: {violations} in the broken run, none in the fixed run.", "good"
+        return f"Under the same {same}, the broken run had {violations} and the fixed run had none.", "good"
     for side in SIDES:
         run = view.runs.get(side)
         if run is None or not run.over:

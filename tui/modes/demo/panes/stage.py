@@ -70,7 +70,7 @@ def _fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiState, widt
             *_correct_answers(incident.questions.guesses, width),
             *_correct_cause(incident, width),
         ]
-    question = [_line("Which change is the fix?", "title")]
+    question = [_line("Which change fixes the failure?", "title")]
     return _with_blank_lines([cause_lines, question, *_answers(incident.questions.remedies, width)], height)
 
 

@@ -68,7 +68,7 @@ def presenter_status_row(view: IncidentView, ui: UiState) -> Row:
     if demo.quit_pending:
         return ((" press q again to quit, or any other key to stay", "warn"),)
     if demo.agenda_cursor >= 0:
-        return ((" ↑ ↓ select an incident, enter opens it; any other key closes the list", "dim"),)
+        return ((" select an incident with ↑ ↓ and press enter, or press esc to close the list", "dim"),)
     if demo.frozen:
         return ((" the runs and their clocks are frozen: press space to resume", "warn"),)
     if demo.step == DemoState.STEPS[-1] and demo.index + 1 == len(demo.slugs):

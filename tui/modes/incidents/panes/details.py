@@ -26,7 +26,11 @@ def _lines(view: IncidentView, width: int) -> list[Row]:
     assert incident is not None
     lines: list[Row] = wrapped(incident.title, width - 1, "title", f" {incident.number:02} ", "title")
     if not incident.implemented:
-        problem = f"invalid spec: {incident.spec_error}" if incident.spec_error else "not implemented (report only)"
+        problem = (
+            f"invalid spec: {incident.spec_error}"
+            if incident.spec_error
+            else "not implemented; only the original report is available"
+        )
         lines += wrapped(problem, width - 2, "bad" if incident.spec_error else "warn", " ")
     for key, heading, texts in incident.sections:
         lines += [(), ((f" {heading}", "heading"),)]

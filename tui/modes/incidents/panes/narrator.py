@@ -55,9 +55,9 @@ def sentence(view: IncidentView, ui: UiState) -> Sentence:
     if incident is None:
         return "Loading the incident.", "dim"
     if incident.spec_error:
-        return f"Invalid spec. {incident.spec_error}", "bad"
+        return f"The incident spec is invalid: {incident.spec_error}", "bad"
     if not incident.implemented:
-        return f"{incident.slug} is not implemented yet; only its report is available.", "dim"
+        return f"{incident.slug} is not implemented yet; only its original report is available.", "dim"
     pending = [side for side in view.going if side not in view.runs or view.runs[side].outcome is None]
     for side in sorted(pending, key=lambda side: side != state.side):
         if side in view.runs and view.runs[side].opened is not None:
@@ -101,15 +101,15 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     """Describe the state or latest result of the incident that is selected in the catalog."""
     selected = next((entry for entry in view.listed if entry.slug == ui.of(IncidentState).slug), None)
     if selected is not None and view.awaits_input:
-        return f"{selected.title}: frozen, waiting for you to choose a fault. Press enter to open it.", "warn"
+        return f"{selected.title}: the run is waiting for you to choose a fault. Press enter to open it.", "warn"
     if selected is not None and view.busy:
-        return f"{selected.title}: running. Press enter to open it.", "accent"
+        return f"{selected.title}: a run is in progress. Press enter to open it.", "accent"
     if selected is None:
         return "Each incident runs a broken and a fixed variant on real processes, under the same faults.", "dim"
     if selected.spec_error:
-        return f"{selected.title}: invalid spec. {selected.spec_error}", "bad"
+        return f"{selected.title}: the incident spec is invalid: {selected.spec_error}", "bad"
     if not selected.implemented:
-        return f"{selected.title}: not implemented yet; only its report is available.", "dim"
+        return f"{selected.title}: not implemented yet; only its original report is available.", "dim"
     if selected.errors:
         side, why = next(iter(selected.errors.items()))
         return f"{selected.title}: the latest {variant_name(side)} run ended without a verdict. {why}", "warn"
@@ -134,7 +134,8 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
         fault = run.faults[-1]
         position = describe_window_position(run, fault)
         return (
-            f"{name}: manual action {fault_name(fault.do)} {fault.target}{f', {position}' if position else ''}. "
+            f"Your last command in the {name} run: {fault_name(fault.do)} {fault.target}"
+            f"{f', {position}' if position else ''}. "
             "The run is marked as modified.",
             "warn",
         )
@@ -177,12 +178,14 @@ def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool
     manual_note = " (manual)" if fault.step < 0 else ""
     if fault.do in RESPONSE_VERBS:
         return (
-            f"{variant_name(side)}: {_describe_response_fault(fault)}{manual_note}, {fault.hits} so far{why}.",
+            f"{variant_name(side).capitalize()} run: "
+            f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} so far{why}.",
             "warn",
         )
     restart_hint = " Press r to restart it." if manual_note and fault.do in TERMINATING_FAULTS and not fault.ms else ""
     return (
-        f"{variant_name(side)}: {describe_active_fault(run, fault)}{manual_note} for {length}{why}.{restart_hint}",
+        f"{variant_name(side).capitalize()} run: "
+        f"{describe_active_fault(run, fault)}{manual_note} for {length}{why}.{restart_hint}",
         "warn",
     )
 
@@ -240,7 +243,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
     if shown.verdict == "VACUOUS":
         return _explain_inconclusive(view.runs[shown.variant], shown)
     if shown.verdict == "ERROR":
-        return f"No verdict: {shown.why}", "bad"
+        return f"The run ended without a verdict: {shown.why}", "bad"
     if shown.by_hand:
         return _describe_manual_run(incident, view.runs[shown.variant], shown), "warn"
     if modified := _changed_settings(incident, shown):
@@ -250,19 +253,19 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         next_keys = (
             f"Press t to set {state.toggle}, then b to run."
             if is_part_of_fix
-            else "Press tab, ↓ for another setting. Press v to run both."
+            else "Press tab and ↓ to select a setting. Press v to run both."
         )
         return f"{_describe_changed_run(view, incident, shown, modified)} {next_keys}", "text"
     rules = listed(_violated_rules(view.runs[shown.variant], shown), 3)
-    result = f"{shown.verdict} with {_violations(shown.violations.count)}{f': {rules}' if rules else ''}"
-    return f"{variant_name(shown.variant)}: {result}. Press v to run both variants with the same seed.", "text"
+    result = f"{_describe_result(shown)}{f': {rules}' if rules else ''}"
+    return f"The {variant_name(shown.variant)} run {result}. Press v to run both variants with the same seed.", "text"
 
 
 def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sentence | None:
     """Explain an unexpected result of the fixed run, or return None if describing the broken run is enough."""
     if (broken.verdict, fixed.verdict) == ("FAIL", "VACUOUS"):
         message, style = _explain_inconclusive(view.runs["canonical"], fixed)
-        return f"fixed: {message[0].lower()}{message[1:]}", style
+        return f"Fixed run: {message[0].lower()}{message[1:]}", style
     if fixed.verdict == "FAIL":
         failed = f"The fixed run {'also ' if broken.verdict == 'FAIL' else ''}{_describe_result(fixed)}"
         return f"{failed}, which is unexpected: this machine may be overloaded. Press v to rerun both.", "warn"
@@ -344,7 +347,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
         return f"You skipped the fault, and {impact}. {why}", "warn"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return (
-            "You skipped the fault, and the system looked healthy. Press v to run both variants with the fault.",
+            "You skipped the fault, and the run had no violations. Press v to run both variants with the fault.",
             "text",
         )
     if run.timed_out:

@@ -38,7 +38,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         shared_faults = (
             _faults_that_fit(broken, width - len(BOTH_RUNS_LABEL) - 1)
             if broken.faults
-            else "no fault, only the settings differ"
+            else "no faults (only the settings differ)"
         )
         return fit([[(f" {BOTH_RUNS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
     if not view.busy and (

@@ -184,7 +184,8 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
             spans.append(texts[name][i])
         lines.append(spans)
     if hidden:
-        lines.append([(f" … {hidden} more", "dim")])
+        can_zoom = not ui.zoom and ui.pane <= len(SIDES)  # z enlarges the focused pane
+        lines.append([(f" … {hidden} more{': z to enlarge' if can_zoom else ''}", "dim")])
     return lines
 
 

@@ -22,7 +22,7 @@ from tui.modes.incidents.panes.fault_text import fault_as_command
 from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentView
+from tui.modes.incidents.view import SIDES, TIMELINE_PANE, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, pad, width_of
 
@@ -154,7 +154,8 @@ def _lines_of_side(
     ]
     if rest := by_priority[len(kept) :]:
         kind = "more" if priorities.keys() & set(rest) else "quiet"
-        key_hint = "↑ ↓ to scroll" if ui.zoom else "z to show"
+        zoom_hint = "z to show" if ui.pane == TIMELINE_PANE else "tab here, then z"  # z enlarges the focused pane
+        key_hint = "↑ ↓ to scroll" if ui.zoom else zoom_hint
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
     elif side == state.side and state.process in run.processes:
         lines += _last_traces(run, state.process, axis, height - len(lines))

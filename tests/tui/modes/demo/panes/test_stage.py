@@ -342,3 +342,13 @@ def test_status_row_shows_whether_the_current_run_has_finished() -> None:
             row = "".join(text for text, _ in presenter_status_row(view, ui_at(step)))
             assert row.endswith(said)
             assert len(row) <= 80
+
+
+def test_narration_omits_a_violation_that_does_not_fit():
+    view = _without_words(MOMENTS["over"])
+    run = view.runs["broken"]
+    violations = run.outcome.violations
+    assert violations.evidence[0].text in " ".join(text_at("broken", view, "stage_sentence").split())
+    too_long = replace(violations, evidence=(replace(violations.evidence[0], text="charged twice " * 20),))
+    view = replace(view, runs={"broken": replace(run, outcome=replace(run.outcome, violations=too_long))})
+    assert text_at("broken", view, "stage_sentence").strip() == "The run had 10 violations."

@@ -64,8 +64,8 @@ def test_running_incident_is_marked_when_not_selected() -> None:
         for row in rows(replace(other, background_view=asking), background_view, 70, 40)
         for text, _ in row
     )
-    assert ": running." not in sentence(other, background_view)[0]
-    assert ": running." in sentence(running, UIS["list"])[0]
+    assert ": a run is in progress." not in sentence(other, background_view)[0]
+    assert ": a run is in progress." in sentence(running, UIS["list"])[0]
 
 
 def test_run_shows_its_expected_duration() -> None:

@@ -119,5 +119,5 @@ def test_finished_pair_lists_its_common_faults() -> None:
     many_struck = replace(OVER, runs={**OVER.runs, "broken": replace(RUN, faults=many)})
     assert row(many_struck) == " ▒ in both runs: paused s1; partitioned s1, s2 and redis1; killed db3"
     calm = replace(OVER, runs={**OVER.runs, "broken": RUN})
-    assert row(calm) == " ▒ in both runs: no fault, only the settings differ"
+    assert row(calm) == " ▒ in both runs: no faults (only the settings differ)"
     assert "records" in row(incidents_at(1.6))

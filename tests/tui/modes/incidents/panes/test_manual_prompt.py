@@ -48,10 +48,10 @@ def test_prompt_names_the_target_and_every_answer() -> None:
     [
         (
             120,
-            "The original fault hit w2 here: behind the votes; the next four wait there for a fifth. "
+            "The original fault hits w2 now: behind the votes; the next four wait there for a fifth. "
             "Inject a fault into w2?",
         ),
-        (80, "The original fault hit w2 here: behind the votes. Inject a fault into w2?"),
+        (80, "The original fault hits w2 now: behind the votes. Inject a fault into w2?"),
         (60, "Original fault: behind the votes. Inject it?"),
     ],
 )

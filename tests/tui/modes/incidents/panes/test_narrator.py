@@ -23,10 +23,10 @@ from tui.modes.incidents.runs import build_incident_card
     [
         ("not run", "No runs yet. Press enter to run both variants, b for broken or c for fixed."),
         ("starting", "The run is starting."),
-        ("going", "broken: w1 is paused for 1.2 s of 2.5 s"),
+        ("going", "Broken run: w1 is paused for 1.2 s of 2.5 s"),
         ("over", "Under the same faults, the broken run had 10 violations and the fixed run passed."),
         ("vacuous", "The run is inconclusive."),
-        ("error", "No verdict: payd ended with 1"),
+        ("error", "without a verdict: payd ended with 1"),
         ("lost", "The broken run ended without a verdict: the runner is gone."),
         ("not built", "stale-lock-holder is not implemented yet"),
     ],
@@ -165,7 +165,7 @@ def test_inconclusive_fixed_run_is_reported_beside_a_failed_broken_run() -> None
     assert run.outcome is not None
     nothing = replace(run, outcome=replace(run.outcome, verdict="VACUOUS", coverage={"w1 was paused": False}))
     said = sentence(replace(over, runs={**over.runs, "canonical": nothing}), UIS["run"])[0]
-    assert said == "fixed: the run is inconclusive. Conditions not met: w1 was paused. Press v to retry."
+    assert said == "Fixed run: the run is inconclusive. Conditions not met: w1 was paused. Press v to retry."
 
 
 def test_failed_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
@@ -183,7 +183,7 @@ def test_stopped_run_takes_priority_over_an_earlier_run() -> None:
     ended = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
     view = replace(over, runs={**over.runs, "broken": ended})
     assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: it was stopped early."
-    assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("fixed: PASS")
+    assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("The fixed run passed")
 
 
 def test_manual_run_names_changed_settings_first() -> None:
@@ -239,7 +239,7 @@ def test_skipped_fault_result_is_explained() -> None:
     assert run.outcome is not None
     harmless = replace(run.outcome, violations=Violations(0, {}, ()))
     calm = replace(view, runs={"broken": replace(run, answers=("nothing",), outcome=harmless)})
-    assert sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the system looked healthy")
+    assert sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the run had no violations")
 
 
 def test_violations_despite_a_skipped_fault_are_reported() -> None:
@@ -367,7 +367,7 @@ def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, 
     shown = " ".join(
         " ".join(lines(rows(replace(view, runs={"broken": replace(run, outcome=outcome)}), UIS["run"], 80, 2))).split()
     )
-    assert "tab, ↓ for another setting" in shown, "also on a small terminal"
+    assert "tab and ↓ to select a setting" in shown, "also on a small terminal"
 
 
 @pytest.mark.parametrize(

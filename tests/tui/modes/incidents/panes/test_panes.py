@@ -219,7 +219,7 @@ def test_response_faults_are_described() -> None:
     run = incidents_at(1.6).runs["broken"]
     held = FaultSeen(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
     for fault, words in (
-        (held, "broken: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
+        (held, "Broken run: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
         (
             replace(held, do="drop_response", ms=None),
             "checkout are dropped after the requests execute (manual), 3 so far.",
@@ -273,7 +273,7 @@ def test_held_lock_shows_owner_and_age_and_stays_visible() -> None:
 def test_bad_rows_stay_visible_in_a_small_pane() -> None:
     lines = text_of("broken", crowded(), height=8)
     assert [line.split()[0] for line in lines if "✖" in line and "o-" in line] == ["o-007", "o-077", "o-177"]
-    assert lines[-1] == " … 195 more"
+    assert lines[-1] == " … 195 more: z to enlarge"
 
 
 def test_newest_rows_come_from_the_active_run() -> None:
@@ -370,7 +370,7 @@ def test_incomparable_runs_are_not_compared(view: IncidentView) -> None:
     said = sentence(view, UIS["run"])[0]
     assert "the fixed run passed" not in said
     assert said.startswith(
-        ("broken: FAIL with 10 violations: duplicate charge.", "FAIL with 10 violations after manual actions")
+        ("The broken run had 10 violations: duplicate charge.", "FAIL with 10 violations after manual actions")
     )
 
 
@@ -379,7 +379,7 @@ def test_pair_from_an_earlier_session_is_compared() -> None:
 
 
 def test_narration_prefers_the_run_of_this_session() -> None:
-    assert sentence(beside("broken", earlier=True), UIS["run"])[0].startswith("fixed: PASS")
+    assert sentence(beside("broken", earlier=True), UIS["run"])[0].startswith("The fixed run passed")
 
 
 def test_earlier_run_is_labelled() -> None:

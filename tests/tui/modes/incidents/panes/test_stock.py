@@ -29,7 +29,7 @@ def test_merged_stock_falls_below_zero(width: int, height: int) -> None:
 
 def test_absent_group_members_are_not_named() -> None:
     view = view_of(SLUG, oversold(5_000))
-    assert "broken: europe is partitioned for 3.5 s" in joined_text(
+    assert "Broken run: europe is partitioned for 3.5 s" in joined_text(
         narrator.rows(view, ui_state(screen="run", slug=SLUG), 120, 3)
     )
     assert not [line for line in lines(timeline.rows(view, UiState(), 120, 12)) if "kv1" in line]

@@ -6,12 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tui.builders import ui_state, with_fields
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import Lines, run_of, started, view_of
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes.timeline import LEGEND, legend, rows
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.reducer import with_existing_run_choices
 from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import TIMELINE_PANE
 
 MEMBERS = [f"kv{i}" for i in range(1, 6)]
 
@@ -84,7 +86,7 @@ def test_hidden_quiet_lanes_are_counted() -> None:
     view = view_of("election-storm", run_of("election-storm", [*started(names), *role], 4_000))
     shown = lines(rows(view, ui_state(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
-    assert "quiet processes: z to show" in shown[-1]
+    assert "quiet processes: tab here, then z" in shown[-1]
     assert not any("quiet" in line for line in lines(rows(view, ui_state(screen="run", process="kv3"), 100, 30)))
     alone = lines(rows(view, ui_state(screen="run", process="kv3", zoom=True), 100, 4))
     assert "quiet processes: ↑ ↓ to scroll" in alone[-1], "z has done what it can"
@@ -102,7 +104,7 @@ def test_lane_with_a_bad_value_is_hidden_last() -> None:
     )
     shown = lines(rows(view, ui_state(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
-    assert "more processes: z to show" in shown[-1]
+    assert "more processes: tab here, then z" in shown[-1]
 
 
 def test_default_selection_waits_for_the_fault_target() -> None:
@@ -132,3 +134,9 @@ def test_partition_label_is_not_truncated(target: str, said: str) -> None:
         rows(view_of("local-quorum-divergence", run), ui_state(screen="run", slug="local-quorum-divergence"), 78, 12)
     )
     assert any(line.startswith(f" {said} ") for line in shown)
+
+
+def test_zoom_hint_omits_tab_when_the_timeline_has_the_focus():
+    ui = ui_state(screen="run", pane=TIMELINE_PANE)
+    last_row = rows(incidents_at(1.6), ui, 78, 6)[-1]
+    assert "".join(text for text, _ in last_row).rstrip().endswith(": z to show")
