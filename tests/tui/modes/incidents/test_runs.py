@@ -330,7 +330,7 @@ async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
         playing = tasks.create_task(harness.incident_runs.run(SLUG, ("broken",)))
         await harness.until(lambda view: "broken" in view.runs and view.runs["broken"].went_ns)
-        with pytest.raises(UsageError, match="a run is in progress"):
+        with pytest.raises(UsageError, match="a run is already in progress"):
             await harness.incident_runs.run(SLUG, ("canonical",))
         harness.incident_runs.send_command(SLUG, "broken", "set fencing on")
         await harness.until(lambda view: view.runs["broken"].toggles["fencing"] == "on")
