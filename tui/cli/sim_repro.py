@@ -135,6 +135,8 @@ def _setup_lines(repro: Repro) -> Iterator[str]:
     yield f"seed {setup.seed}, {setup.nodes} nodes"
     if setup.mistakes:
         yield f"injected bugs: {', '.join(setup.mistakes)}"
+    if setup.tuning:
+        yield f"settings: {', '.join(f'{field}={value}' for field, value in setup.tuning)}"
     if setup.schedule is None and setup.faults:
         yield f"faults: random ({', '.join(map(display_fault_kind, setup.faults))})"
     elif not setup.schedule and not setup.script:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -340,3 +341,11 @@ def test_node_introduced_later_becomes_a_normal_peer() -> None:
     node.add_peers(["n1", "n2", "n2", "n3"])
     told = {to for round_ in range(1, 30) for to, _ in node.step(Tick(), round_ * POLICY.interval_us * 2).sends}
     assert told == {"n2", "n3"}
+
+
+@pytest.mark.parametrize(("options", "known"), [({}, 100), ({"nodes_max": 300}, 300)])
+def test_node_limit_bounds_the_known_nodes(options: dict[str, int], known: int) -> None:
+    gossip = Gossip("n1", [], 1, GossipPolicy(), random.Random(1), **options)
+    deltas = tuple(Delta(f"n{number}", 1, 1, 0, ()) for number in range(2, 400))
+    gossip.step(GossipReceived("n2", Ack2(deltas)), 0)
+    assert len(gossip.nodes()) == known
