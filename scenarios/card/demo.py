@@ -32,6 +32,8 @@ import re
 from collections.abc import Iterator
 from typing import Literal, get_args
 
+import msgspec
+
 from cluster.commands.words import did_you_mean
 from scenarios.card.aliases import standard_value
 from scenarios.card.faults import Verb
@@ -68,7 +70,7 @@ class Caption(Part, frozen=True, kw_only=True):
     """A `[[demo.say]]` table: a caption and its trigger."""
 
     on: str
-    says: str
+    says: str = msgspec.field(name="says")
 
 
 class Demo(Part, frozen=True, kw_only=True):
@@ -80,7 +82,7 @@ class Demo(Part, frozen=True, kw_only=True):
     wrong: tuple[str, ...]
     scale: float = 1.0
     counter: LargeNumber
-    say: tuple[Caption, ...] = ()
+    say: tuple[Caption, ...] = msgspec.field(default=(), name="say")
 
 
 def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[str]:
