@@ -96,6 +96,6 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         await pilot.press("n")
         await painted(pilot)
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
-        assert "10 violations in the broken run" in text_of(app, "narrator")
+        assert "the broken run had 10 violations" in text_of(app, "narrator")
         assert not app.complaints
     await app.context.controller(IncidentsMode).runs.close()
