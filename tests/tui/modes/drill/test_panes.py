@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
+from scenarios.catalog import load_specs
 from scenarios.drill.observations import BatchObservation, Change, ObservedLine, ObservedProcess
 from scenarios.drill.rating import Rating
 from tests.tui.builders import MODES, ui_state, with_fields
@@ -17,7 +18,17 @@ from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitig
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.screens import DebriefScreen
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import LOG_PANE, PANES, Batch, BatchState, DrillView, Hint, Mitigation, SettingEffect
+from tui.modes.drill.view import (
+    LOG_PANE,
+    PANES,
+    Batch,
+    BatchState,
+    DrillView,
+    Hint,
+    Mitigation,
+    ServiceSetting,
+    SettingEffect,
+)
 from tui.widgets.themes import THEMES, ThemeStyles
 
 BARS = ("drill_title", "batches", "console_narrator", "drill_status", "debrief_narrator")
@@ -368,3 +379,35 @@ def test_debrief_reports_an_unusable_effects_file(alone):
         RECOVERED, debrief=replace(debriefed().debrief, setting_effects=alone, warnings=("effects.json is damaged",))
     )
     assert "effects.json is damaged" in joined_text(mitigations.rows(view, ui_state(), 90, 20))
+
+
+@pytest.mark.parametrize("pane", [1, LOG_PANE], ids=["unfocused", "focused"])
+def test_long_log_lines_wrap(pane):
+    texts = [f"request ok order=order-{k} " + "note=long " * 9 + f"token={k}" for k in range(20)]
+    lines = tuple(ObservedLine(k, "history/w1", text) for k, text in enumerate(texts))
+    view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.CLEAN, observation=BatchObservation(lines=lines)),))
+    shown = joined_text(log.rows(view, replace(CONSOLE, pane=pane), 78, 11))
+    assert "…" not in shown
+    assert [text for text in texts if text in shown] == texts[-3:]
+
+
+@pytest.mark.parametrize("spec", load_specs(), ids=lambda spec: spec.slug)
+def test_settings_and_alerts_of_every_incident_fit(spec):
+    settings = tuple(ServiceSetting(one.name, one.help, one.broken, one.values, one.hot) for one in spec.toggle)
+    pages = tuple(replace(MITIGATED.pages[0], name=alert.name) for alert in spec.drill.alert) * 2
+    view = replace(MITIGATED, settings=settings, pages=pages)
+    ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
+    assert "…" not in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))
+    assert "…" not in joined_text(MODES.load_selector("alerts")(view, ui, 68, 200))
+
+
+def test_long_metric_name_is_not_truncated():
+    name = "scheduler1 compensation ignored"
+    view = replace(QUIET, batches=(replace(QUIET.batches[0], observation=BatchObservation(counts={name: 7})),))
+    assert f"{name} 7" in joined_text(metrics.rows(view, CONSOLE, 68, 5))
+
+
+def test_rating_of_a_long_setting_is_not_truncated():
+    effect = SettingEffect("delivery=qos1-persistent", Rating.PART_OF_FIX, 12, was_applied=False)
+    view = replace(RECOVERED, debrief=replace(debriefed().debrief, setting_effects=(effect,)))
+    assert Rating.PART_OF_FIX.text in joined_text(mitigations.rows(view, ui_state(), 46, 20))

@@ -7,7 +7,7 @@ from itertools import chain
 from tui.modes.drill.panes.rendering import format_minutes, scrolled
 from tui.modes.drill.view import BatchState, DrillView, Hint, Page
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrapped
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -31,7 +31,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     description = wrapped(newest.message, width - 4, "text", "   ")
     lines = [
         *hint,
-        _newest_page(view, newest),
+        *_wrap_status(_newest_page(view, newest), width),
         *description,
         *chain(*(_older_page(page, width) for page in older)),
         *chain(*hints[1:]),
@@ -61,6 +61,11 @@ def _newest_page(view: DrillView, newest: Page) -> Row:
         (ago, "dim"),
         (f"   {ack_text} after {format_minutes(view.acknowledged_s - view.pages[0].at_s)}", "good"),
     )
+
+
+def _wrap_status(heading: Row, width: int) -> list[Row]:
+    """Move an alert's status, which ends its heading, to a second row if the heading is too wide."""
+    return [heading] if width_of(heading) <= width else [heading[:-1], heading[-1:]]
 
 
 def _hint(entry: Hint, width: int) -> list[Row]:

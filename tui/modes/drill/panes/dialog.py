@@ -10,7 +10,7 @@ from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrapped
 
 LETTERS = "ABCDEFGH"
 HINT_CONFIRMATION = (
@@ -72,29 +72,28 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
         lines_max=2,
     )
     pinned = ", ".join(view.pinned) or "none (press e on a log line to pin its file)"
-    return [(), *summary, ((" Evidence  ", "dim"), (pinned, "text" if view.pinned else "dim"))]
+    return [(), *summary, *wrapped(pinned, width - 2, "text" if view.pinned else "dim", " Evidence  ")]
 
 
 def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, marked: bool) -> list[Row]:
     """Render a setting's values, with the current one marked, followed by its description."""
     highlight = "+cursor" if marked else ""
-    spans: list[Span] = [
-        ("▸" if marked else " ", "cursor" if marked else ""),
-        (setting.name, f"title{highlight}"),
-        ("  ", ""),
+    lines: list[list[Span]] = [
+        [("▸" if marked else " ", "cursor" if marked else ""), (setting.name, f"title{highlight}"), ("  ", "")]
     ]
     selected_value = state.dialog_value if marked else ""
+    parts: list[Row] = []
     for value in setting.values:
         is_current = value == setting.current
         text = f"[{value}]" if value == selected_value else f" {value} "
-        spans += [
-            (text, "key" if value == selected_value else "text" if is_current else "dim"),
-            ("● " if is_current else " ", "accent"),
-        ]
-    spans.append(
-        ("  applies immediately" if setting.is_live else "  applies next batch", "warn" if setting.is_live else "dim")
-    )
-    return [tuple(spans), *wrapped(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
+        style = "key" if value == selected_value else "text" if is_current else "dim"
+        parts.append(((text, style), ("● " if is_current else " ", "accent")))
+    parts.append((("  applies immediately", "warn") if setting.is_live else ("  applies next batch", "dim"),))
+    for part in parts:
+        if width_of([*lines[-1], *part]) > width:
+            lines.append([(" ", "")])
+        lines[-1] += part
+    return [*map(tuple, lines), *wrapped(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:

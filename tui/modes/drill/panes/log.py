@@ -10,11 +10,10 @@ from tui.modes.drill.panes.rendering import format_minutes, is_focused
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
+from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
 
 NAME_CELLS = 11
-TEXT_CELL = 23  # where the text of a line begins
-WRAPPED_LINES_MAX = 5
 ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 
@@ -71,36 +70,32 @@ def followable_id(view: DrillView, ui: UiState) -> str:
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the lines around the selection. The selected line is wrapped; the others are truncated."""
+    """Render as many complete log lines around the selection as fit."""
     matches = lines(view, ui)
     observation = _batch_lines(view, ui)
     if not matches:
         return fit([((_explain_empty_log(view, ui, observation), "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_index(view, ui)
-    selected_line = (
-        _chosen_rows(observation, matches[selected], width)
-        if is_focused(ui, "log")
-        else [_row(observation, matches[selected], marked=False)]
-    )
-    shown = window_around(len(matches), selected, max(1, height + 1 - len(selected_line)))
-    return fit(
-        [*chain(*(selected_line if i == selected else [_row(observation, matches[i], marked=False)] for i in shown))],
-        width,
-        height,
-        ascii=ui.ascii,
-    )
+    focused = is_focused(ui, "log")
+    nearby = window_around(len(matches), selected, max(1, height))
+    blocks = [_wrapped_rows(observation, matches[i], width, height, marked=focused and i == selected) for i in nearby]
+    shown = visible_blocks(blocks, selected - nearby.start, height)
+    return fit([*chain(*(blocks[i] for i in shown))], width, height, ascii=ui.ascii)
 
 
-def _chosen_rows(observation: BatchObservation, entry: ObservedLine, width: int) -> list[Row]:
-    """Render the selected line, wrapped with a hanging indent."""
-    row = _row(observation, entry, marked=True)
+def _wrapped_rows(
+    observation: BatchObservation, entry: ObservedLine, width: int, height: int, *, marked: bool
+) -> list[Row]:
+    """Render a log line, wrapped with a hanging indent. Only a line that is taller than the pane is truncated."""
+    row = _row(observation, entry, marked=marked)
     if width_of(row) <= width:
         return [row]
-    first, *more = wrapped(entry.text, width, "text+cursor", " " * TEXT_CELL, "", WRAPPED_LINES_MAX)
+    text_style = row[-1][1]
+    first, *more = wrapped(entry.text, width, text_style, " " * width_of(row[:-2]), "", max(1, height))
     lead = row[:-2]
     verb, style = row[-2]
     text = first[-1][0]
-    return [(*lead, (text[: len(verb)], style), (text[len(verb) :], "text+cursor")), *more]
+    return [(*lead, (text[: len(verb)], style), (text[len(verb) :], text_style)), *more]
 
 
 def _row(observation: BatchObservation, entry: ObservedLine, *, marked: bool) -> Row:
@@ -111,7 +106,7 @@ def _row(observation: BatchObservation, entry: ObservedLine, *, marked: bool) ->
     return (
         ("▸" if marked else " ", "cursor" if marked else ""),
         (f"{_clock(observation.at_s(entry)):>9}  ", "dim"),
-        (f"{entry.process:<{NAME_CELLS}}", f"accent{highlight}"),
+        (f"{entry.process:<{NAME_CELLS - 1}} ", f"accent{highlight}"),
         (verb, f"title{highlight}"),
         (fields, f"text{highlight}"),
     )

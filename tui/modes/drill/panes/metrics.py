@@ -14,7 +14,8 @@ from tui.modes.drill.view import Batch, BatchState, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
-NAME_CELLS = 30
+NAME_CELLS_MIN = 30
+NAME_MARGIN_CELLS = 5  # the cursor and arrow before a name, and the gap after it
 COLUMN_CELLS = 6
 BASELINE_BATCHES_MIN = 2
 
@@ -79,24 +80,31 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     all_metrics = sorted_metrics(view)
     if not all_metrics:
         return fit([((" No metrics yet.", "dim"),)], width, height, ascii=ui.ascii)
-    max_columns = max(1, (width - NAME_CELLS - 2) // COLUMN_CELLS)
+    name_cells = _name_cells(all_metrics, width)
+    max_columns = max(1, (width - name_cells - 2) // COLUMN_CELLS)
     first = max(0, len(view.batches) - max_columns)
     selected = selected_name_index(ui, [metric.name for metric in all_metrics])
     focused = is_focused(ui, "batch_metrics")
     shown = window_around(len(all_metrics), selected if focused else 0, height - 1)
     head: list[Span] = [
-        (_count_label(len(shown), len(all_metrics), overflow_key(ui, "batch_metrics"))[: NAME_CELLS - 1], "axis")
+        (_count_label(len(shown), len(all_metrics), overflow_key(ui, "batch_metrics"))[: name_cells - 1], "axis")
     ]
     for index, batch in enumerate(view.batches[first:]):
         glyph, style = batch_status(batch)
-        pad(head, NAME_CELLS + index * COLUMN_CELLS)
+        pad(head, name_cells + index * COLUMN_CELLS)
         head += [(f"{batch.number:>3}", "axis"), (glyph[0], style)]
     return fit(
-        [head, *(_row(all_metrics[i], first, marked=focused and i == selected) for i in shown)],
+        [head, *(_row(all_metrics[i], first, name_cells, marked=focused and i == selected) for i in shown)],
         width,
         height,
         ascii=ui.ascii,
     )
+
+
+def _name_cells(metrics: list[Metric], width: int) -> int:
+    """Return the width of the name column: enough for the longest name, as long as two batches still fit."""
+    needed = NAME_MARGIN_CELLS + max(len(metric.name) for metric in metrics)
+    return max(NAME_CELLS_MIN, min(needed, width - 2 * COLUMN_CELLS - 2))
 
 
 def _count_label(shown: int, total: int, key: str) -> str:
@@ -104,13 +112,13 @@ def _count_label(shown: int, total: int, key: str) -> str:
     return f" {total} metrics" if shown == total else f" {shown} of {total}, {key} for more"
 
 
-def _row(metric: Metric, first: int, *, marked: bool) -> list[Span]:
+def _row(metric: Metric, first: int, name_cells: int, *, marked: bool) -> list[Span]:
     highlight = "+cursor" if marked else ""
     style = "warn" if metric.deviation else "text"
-    (name,) = clip(((metric.name, f"{style}{highlight}"),), NAME_CELLS - 5)
+    (name,) = clip(((metric.name, f"{style}{highlight}"),), name_cells - NAME_MARGIN_CELLS)
     spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), _arrow(metric.deviation), name]
     for index, count in enumerate(metric.counts[first:]):
-        pad(spans, NAME_CELLS + index * COLUMN_CELLS - 1)
+        pad(spans, name_cells + index * COLUMN_CELLS - 1)
         spans.append((f"{count:>4}" if count else "   ·", "text" if count else "faint"))
     return spans
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from scenarios.drill.rating import Rating
 from tui.modes.drill.panes.rendering import scrolled
-from tui.modes.drill.view import Debrief, DrillView, Mitigation
+from tui.modes.drill.view import Debrief, DrillView, Mitigation, SettingEffect
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, listed, pad, width_of, wrapped
 
@@ -56,20 +56,25 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
         ((" EACH SETTING", "heading"), (f"  unmitigated: {count(debrief.unmitigated_violations, 'violation')}", "dim")),
     ]
     for entry in debrief.setting_effects:
-        spans: list[Span] = [("●" if entry.was_applied else " ", "accent"), (entry.setting, "text")]
-        pad(spans, name_cells)
-        effect_row: Row = (
-            *spans,
-            (f"{entry.violations:>5}  ", "text"),
-            (entry.rating.text, RATING_STYLES[entry.rating]),
-        )
-        served_note: Row = ((f": {entry.served_note}", "dim"),) if entry.served_note else ()
-        lines += (
-            [(*effect_row, *served_note)]
-            if width_of([*effect_row, *served_note]) <= width
-            else [effect_row, *wrapped(entry.served_note, width - 2, "dim", "   ")]
-        )
+        lines += _setting_effect_rows(entry, name_cells, width)
     return [
         *lines,
         *wrapped(f"Minimal fix ({source}): {listed(debrief.minimal_fix) or 'none found'}", width - 2, "good", " "),
     ]
+
+
+def _setting_effect_rows(entry: SettingEffect, name_cells: int, width: int) -> list[Row]:
+    """Render a setting with its violation count and rating. The parts that do not fit move to further rows."""
+    spans: list[Span] = [("●" if entry.was_applied else " ", "accent"), (entry.setting, "text")]
+    pad(spans, name_cells)
+    spans.append((f"{entry.violations:>5}  ", "text"))
+    rating = (entry.rating.text, RATING_STYLES[entry.rating])
+    if not entry.served_note:
+        note: list[Row] = []
+    elif width_of(whole := (*spans, rating, (f": {entry.served_note}", "dim"))) <= width:
+        return [whole]
+    else:
+        note = wrapped(entry.served_note, width - 2, "dim", "   ")
+    if width_of([*spans, rating]) <= width:
+        return [(*spans, rating), *note]
+    return [tuple(spans), (("   ", ""), rating), *note]

@@ -15,18 +15,17 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     debrief = view.debrief
     if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
-    head = (
-        (f" {debrief.total} of 100", "title")
-        if not debrief.unscored_reason
-        else (f" not scored: {debrief.unscored_reason}", "warn")
+    lines: list[Row] = (
+        wrapped(f"not scored: {debrief.unscored_reason}", width - 2, "warn", " ")
+        if debrief.unscored_reason
+        else [((f" {debrief.total} of 100", "title"),)]
     )
-    lines: list[Row] = [(head,)]
     lines += [((f" {'hints':<10}", "text"), (f"{-debrief.hint_penalty:>4}", "warn"))] if debrief.hint_penalty else []
     for part in debrief.parts:
         style = "good" if part.points == part.max_points else "text" if part.points else "bad"
         lead: Row = ((f" {part.name:<10}", "text"), (f"{part.points:>4g} of {part.max_points:<4}", style))
         if width >= BARS_MIN_WIDTH:
             lead = (*lead, (bar(part.points / part.max_points, BAR_CELLS, ascii=ui.ascii), style), ("  ", ""))
-        first, *more = wrapped(part.reason, width - width_of(lead), "dim", lines_max=5)
+        first, *more = wrapped(part.reason, width - width_of(lead), "dim", lines_max=8)
         lines += [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]
     return fit(scrolled(ui, "score", lines, height), width, height, ascii=ui.ascii)

@@ -7,7 +7,7 @@ from tui.modes.drill.view import BatchState, Debrief, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, wrapped
 
-NAME_CELLS = 22
+NAME_CELLS_MIN = 22
 COLUMN_CELLS = 5
 LETTERS = {
     "P": "page",
@@ -44,7 +44,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
     """Render one column per batch. If not all fit, start just before the first batch with customer impact."""
     cells = max(COLUMN_CELLS, *(len(batch.action_letters) + 1 for batch in debrief.batches))
-    max_columns = max(1, (width - NAME_CELLS - 1) // cells)
+    longest_fault = max((len(fault) for batch in debrief.batches for fault in batch.faults), default=0)
+    name_cells = max(NAME_CELLS_MIN, min(longest_fault + 2, width // 2))
+    max_columns = max(1, (width - name_cells - 1) // cells)
     first_affected = next(
         (index for index, batch in enumerate(debrief.batches) if batch.state == BatchState.IMPACTED), 0
     )
@@ -57,7 +59,7 @@ def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
         ("your actions", "accent"): [(batch.action_letters, "accent") for batch in shown],
     }
-    return [*(_line(name, texts, cells) for name, texts in lines.items()), *_legend(debrief, width)]
+    return [*(_line(name, texts, name_cells, cells) for name, texts in lines.items()), *_legend(debrief, width)]
 
 
 def _legend(debrief: Debrief, width: int) -> list[Row]:
@@ -71,9 +73,9 @@ def _legend(debrief: Debrief, width: int) -> list[Row]:
     return [((line, "dim"),) for line in lines]
 
 
-def _line(name: Span, texts: list[Span], cells: int) -> Row:
-    spans: list[Span] = [(" ", ""), *clip((name,), NAME_CELLS - 2)]
+def _line(name: Span, texts: list[Span], name_cells: int, cells: int) -> Row:
+    spans: list[Span] = [(" ", ""), *clip((name,), name_cells - 2)]
     for index, text in enumerate(texts):
-        pad(spans, NAME_CELLS + index * cells)
+        pad(spans, name_cells + index * cells)
         spans.append(text)
     return tuple(spans)
