@@ -36,7 +36,7 @@ Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16
 INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
-    " · wait (hold the next batch) · go (release it) · leave"
+    " · wait (delay the next batch) · go (start it) · leave"
 )
 _NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
 _BACKLOG_MAX = 1_000

@@ -97,7 +97,7 @@ class Console:
     def _next_hint(self) -> str:
         given = sum(record.deed.verb == Verb.HINT for record in self._journal.actions)
         if given == len(self._hints):
-            raise UsageError("hint: no hints left")
+            raise UsageError("hint: you have used all the hints")
         return self._hints[given]
 
     def _resolve(self) -> str:

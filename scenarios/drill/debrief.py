@@ -134,7 +134,7 @@ class ObservedEffect(NamedTuple):
     def description(self) -> str:
         """The effect as text, such as `7 → 0 violations`, with the served shares if either is low."""
         if self.after is None:
-            return "no later batch to measure"
+            return "effect unknown: no batch ran after the change"
         if self.before is None:
             return f"{format_violations(self.after)} afterwards{self._served(f'{self.served_after:.0%}')}"
         served = self._served(f"{self.served_before:.0%} → {self.served_after:.0%}")
@@ -201,23 +201,17 @@ def describe_impact(log: DrillLog, score: Score, drill: Drill) -> str:
     affected = [batch for batch in log.batches if batch.affected]
     if affected and all(batch.invalid for batch in affected):
         return "no affected batch could be scored"
-    if not impact.preventable_share and not score.parts[IMPACT_PART]:
-        return f"{format_violations(impact.violations)}; the drill ended too early to score the impact"
-    if not impact.preventable_share:
-        why = (
-            f", not counted: their batches started before the {ack_target_s:.0f} s ack target"
-            if impact.violations
-            else ""
-        )
-        return f"{format_violations(impact.violations)}{why}"
-    counted = preventable_batches(log, drill)
-    where = (
-        f"batches that started after the {ack_target_s:.0f} s ack target"
-        if log.alerts
-        else "all affected batches (no alert fired)"
-    )
-    measure = "of the unmitigated impact" if any(batch.violations for batch in counted) else "of requests not served"
-    return f"{format_violations(impact.violations)}; {impact.preventable_share:.0%} {measure} in {where}"
+    total = format_violations(impact.violations)
+    share = impact.preventable_share
+    if not share and not score.parts[IMPACT_PART]:
+        return f"{total}; the drill ended too early to score the impact"
+    target = f"the ack target ({ack_target_s:.0f} s)"
+    if not share:
+        return f"{total}; no penalty, because those batches started before {target}" if impact.violations else total
+    batches = f"the batches that started after {target}" if log.alerts else "no alert fired, and the affected batches"
+    if any(batch.violations for batch in preventable_batches(log, drill)):
+        return f"{total}; {batches} had {share:.0%} of the unmitigated impact"
+    return f"{total}; {batches} failed to serve {share:.0%} of requests"
 
 
 def last_note(log: DrillLog) -> str:

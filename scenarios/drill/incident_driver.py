@@ -287,7 +287,7 @@ class IncidentDriver:
             self._awaiting_restart.add(name)
         else:
             self._session.submit(f"restart {name}")
-        return "this batch only"
+        return "affects only the running batch"
 
     def inject(self, line: str, on_result: ResultCallback) -> str:
         """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.

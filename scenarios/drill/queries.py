@@ -88,7 +88,8 @@ def require_log(name: str, batch: BatchObservation) -> str:
     """Return `name` if that process has a log. Otherwise raise `UsageError`, listing the processes that do."""
     known = {process.name for process in batch.processes} | {file.partition("/")[2] for file in batch.files}
     if name not in known:
-        raise UsageError(f"no log for {name!r}{did_you_mean(name, known)}; choose from {', '.join(sorted(known))}")
+        problem = f"no log for {name!r}{did_you_mean(name, known)}" if name else "log: expected a process"
+        raise UsageError(f"{problem}; choose from {', '.join(sorted(known))}")
     return name
 
 

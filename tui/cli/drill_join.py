@@ -92,7 +92,8 @@ def find_drill_for_trainee(seed: int | None, *, interactive: bool) -> Invitation
     if interactive and (interrupted := find_expired(drills_home(), seed)) is not None:
         when = time.strftime("%H:%M", time.localtime(interrupted.at_s))
         raise UsageError(
-            f"the drill disconnected at {when} can no longer be resumed (limit: {RESUMABLE_S / 60:.0f} minutes). "
+            f"the drill that was disconnected at {when} can no longer be resumed "
+            f"(limit: {RESUMABLE_S / 60:.0f} minutes). "
             "Run `faultline drills --score` for its partial score, or `faultline drill` to start another"
         )
     raise UsageError("no instructor is waiting; start a drill on your own with `faultline drill`")
@@ -133,7 +134,7 @@ async def _relay_drill(drill: RunningDrill, role: Role) -> bool:
     try:
         client = await attach_to_drill(drill, role)
     except OSError:
-        raise UsageError("the drill has just ended") from None
+        raise UsageError("cannot join: the drill has just ended") from None
     lines = _forward_input(client, sys.stdin.fileno())
     try:
         while (message := await client.messages.get()) is not None:

@@ -48,7 +48,7 @@ def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
     if not score.right:
         reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
         lines += [f"  ruled out  {reason}"] if reason else []
-        lines.append(f"  cause      {log.plan.right}")
+        lines.append(f"  root cause {log.plan.right}")
     lines += _change_and_fix_lines(log)
     lines.append(
         f"  times      page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"

@@ -116,7 +116,9 @@ class LabDriver:
         until_s = time.monotonic() + LEADER_TIMEOUT_S
         while not any(not term.ended_us for term in self._view.reigns):
             if time.monotonic() > until_s:
-                raise EnvironmentFailed(f"the lab elected no leader within {LEADER_TIMEOUT_S:.0f} s")
+                raise EnvironmentFailed(
+                    f"cannot start the drill: the cluster elected no leader within {LEADER_TIMEOUT_S:.0f} s"
+                )
             await asyncio.sleep(0.05)
         await asyncio.sleep(SETTLE_S)
 

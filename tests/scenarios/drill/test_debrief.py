@@ -100,7 +100,7 @@ def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
         ((3, 1.0), (5, 1.0), "3 → 5 violations", False),
         ((3, 1.0), (1, 1.0), "3 → 1 violation", True),
         ((None, 1.0), (5, 0.5), "5 violations afterwards, 50% served", None),
-        ((3, 1.0), (None, 1.0), "no later batch to measure", None),
+        ((3, 1.0), (None, 1.0), "effect unknown: no batch ran after the change", None),
     ],
 )
 def test_throughput_is_shown_when_violations_do_not_reflect_it(
@@ -141,10 +141,10 @@ def test_customer_impact_shows_its_scored_share() -> None:
         played = log(verdicts, *CURE)
         return describe_impact(played, score_drill(played, CARD.drill), CARD.drill)
 
-    assert told("..✖✖✓✓") == "20 violations, not counted: their batches started before the 20 s ack target"
+    assert told("..✖✖✓✓") == "20 violations; no penalty, because those batches started before the ack target (20 s)"
     assert (
         told("..✖✖✖✓✓")
-        == "30 violations; 33% of the unmitigated impact in batches that started after the 20 s ack target"
+        == "30 violations; the batches that started after the ack target (20 s) had 33% of the unmitigated impact"
     )
     assert told("..✖") == "10 violations; the drill ended too early to score the impact"
     assert told("....!!") == "no affected batch could be scored"

@@ -23,5 +23,5 @@ def test_each_hint_is_given_once_in_order() -> None:
     for _ in CARD.drill.hints:
         shift.perform(DrillAction("hint"))
     assert [text for text in told if text.startswith("hint")] == [f"hint {text}" for text in CARD.drill.hints]
-    with pytest.raises(UsageError, match="no hints left"):
+    with pytest.raises(UsageError, match="you have used all the hints"):
         shift.perform(DrillAction("hint"))

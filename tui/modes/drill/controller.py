@@ -29,9 +29,9 @@ from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
 from tui.shell.prompts import CommandLine
 from tui.state import Prompt, UiState, hints
 
-SEARCH_HINT = "Filter the log by text, such as an order ID. enter applies, esc cancels."
-RESOLVE_SUMMARY_HINT = "State the root cause and your evidence. enter resolves, esc goes back."
-SUMMARY_HINT = "Summarize the incident in one sentence. enter saves, esc cancels."
+SEARCH_HINT = "Type text to find, such as an order ID. Press enter to apply or esc to cancel."
+RESOLVE_SUMMARY_HINT = "State the root cause and evidence. Press enter to resolve or esc to go back."
+SUMMARY_HINT = "Summarize the incident in one sentence. Press enter to save or esc to cancel."
 ALL_LINES = 1_000_000_000  # more than any pane has
 # Text panes, which scroll instead of having a selected row.
 SCROLLING_PANES = {

@@ -150,7 +150,7 @@ ACTIONS = (
         shown="home",
         group="drill",
         label="First line",
-        about="Go to the first line of the focused pane (end: the last line).",
+        about="Go to the first line of the focused pane. Press end for the last line.",
     ),
     Action(
         name="drill-command",
@@ -161,7 +161,7 @@ ACTIONS = (
         label="Cmd",
         about=(
             "Type a drill command: ack, status, ps, log, find, pin, diagnose, mitigate, resolve. "
-            "Press tab to complete, ↑ for history."
+            "Press tab to complete a command, or ↑ for command history."
         ),
         keywords="type a drill command",
     ),

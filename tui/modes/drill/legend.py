@@ -22,8 +22,8 @@ LEGENDS: dict[str, Legend] = {
         "Batches": _DRILL_BATCHES,
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert resolved"),
-            Symbol("↑ ↓", "warn", "metric above, below its baseline"),
-            Symbol("·", "dim", "none in this batch"),
+            Symbol("↑ ↓", "warn", "metric is above, or below, its baseline"),
+            Symbol("·", "dim", "the event did not occur in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),
         ],
     },

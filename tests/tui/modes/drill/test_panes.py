@@ -188,7 +188,7 @@ def test_setting_effect_and_reason_share_a_row() -> None:
     view = replace(RECOVERED, debrief=replace(result, setting_effects=alone, unmitigated_violations=7))
     text = joined_text(mitigations.rows(view, ui_state(), 90, 12))
     assert "protocol=saga 0 reduces impact: 71% served, 41% unmitigated" in text
-    assert "unmitigated: 7 violations" in text
+    assert "no change 7" in text
     assert "71% served, 41% unmitigated" in joined_text(mitigations.rows(view, ui_state(), 46, 12))
 
 

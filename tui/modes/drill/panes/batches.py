@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import fit, width_of
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render as many recent batches as fit."""
     if not view.batches:
-        text = f" The service runs a batch of work every {view.batch_interval_s:g} s, with new processes each time."
+        text = f" The service processes a batch of work every {view.batch_interval_s:g} s."
         return fit([((text, "dim"),)], width, height, ascii=ui.ascii)
     newest = view.batches[-1]
     if not view.in_progress:

@@ -14,7 +14,7 @@ UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was
 _DIALOG_ADVICE = {
     "mitigate": "Changes apply to the running service. Check the next batch for their effect.",
     "hint": "Hints cost points only in a drill. In a real incident, ask for help early.",
-    "resolve": "Confirm recovery first: stakeholders rely on the all-clear.",
+    "resolve": "Resolve the incident only after you have confirmed that the service recovered.",
 }
 
 
@@ -27,7 +27,7 @@ def suggest_next_step(view: DrillView, state: DrillState) -> tuple[str, str]:
     """Return the suggestion and its style."""
     if view.is_comparing:
         return (
-            "Drill finished. Running one batch without your mitigations for comparison, then the debrief opens.",
+            "One more batch is running without your mitigations, for comparison. The debrief opens when it ends.",
             "text",
         )
     if state.dialog == "diagnose" and view.root_causes:
@@ -59,7 +59,7 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
     if view.completed_batches[-1].state == BatchState.UNSCORED:
         return UNSCORED_NOTICE, "text"
     return (
-        "No alerts. Study the baseline: press tab for metrics, log, changes and processes, or ← → for another batch.",
+        "No alerts. Study the baseline: press tab to move between panes, or ← → to view another batch.",
         "text",
     )
 

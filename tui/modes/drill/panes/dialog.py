@@ -104,7 +104,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
     explanation = (
         "Press enter to resolve. The drill ends after two consecutive clean batches. "
-        "A premature attempt is rejected and recorded."
+        "If the latest batch is not clean, the request is rejected and appears in the timeline."
     )
     diagnosis = wrapped(
         view.diagnosis or "none (press esc, then d)",

@@ -9,7 +9,7 @@ from scenarios.drill.rating import Rating
 from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import Debrief, DrillView, Mitigation, SettingEffect
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, fit, listed, pad, width_of, wrapped
+from tui.widgets.drawing.spans import fit, listed, pad, width_of, wrapped
 
 RATING_STYLES = {
     Rating.FIXES: "good",
@@ -18,6 +18,7 @@ RATING_STYLES = {
     Rating.NONE: "dim",
     Rating.WORSENS: "bad",
 }
+NO_CHANGE = "no change"
 MEASURE_HINT = "Run `faultline matrix {} --save` to measure each mitigation for the next debrief."
 
 
@@ -49,11 +50,12 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     warnings = [row for text in debrief.warnings for row in wrapped(text, width - 2, "warn", " ")]
     if not debrief.setting_effects:
         return [*warnings, *wrapped(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
-    name_cells = 3 + max(len(entry.setting) for entry in debrief.setting_effects)
+    name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in debrief.setting_effects))
     source = "measured on this host" if debrief.measured_locally else "reference measurement"
     lines: list[Row] = [
         *warnings,
-        ((" EACH SETTING", "heading"), (f"  unmitigated: {count(debrief.unmitigated_violations, 'violation')}", "dim")),
+        ((" VIOLATIONS WITH ONE SETTING CHANGED", "heading"),),
+        ((f" {NO_CHANGE:<{name_cells - 1}}{debrief.unmitigated_violations:>5}", "dim"),),
     ]
     for entry in debrief.setting_effects:
         lines += _setting_effect_rows(entry, name_cells, width)
