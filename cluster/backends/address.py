@@ -24,7 +24,7 @@ from cluster.core.errors import UsageError
 # mosquitto uses `cafile`.
 TLS_FILES = {"cacert": "cacert", "cert": "cert", "key": "key", "cafile": "cacert", "ca": "cacert"}
 _QUOTES = "\"'`“”‘’„«»\u200b\ufeff"
-_BETWEEN_URLS = re.compile(r",\s*(?=[A-Za-z][A-Za-z0-9+.-]*://)")
+_URL_SEPARATOR = re.compile(r",\s*(?=[A-Za-z][A-Za-z0-9+.-]*://)")
 _URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://([^/?#]*)([^?#]*)(?:\?([^#]*))?(#.*)?\Z", re.DOTALL)
 _HOST_PORT = re.compile(r"(?:\[([0-9A-Fa-f:.]+(?:%\w+)?)\]|([^:\[\]\s]*))(?::(.*))?\Z", re.DOTALL)
 _ENCODING_ADVICE = "percent-encode @ : / ? # % and commas in a password as %40 %3A %2F %3F %23 %25 %2C"
@@ -34,33 +34,35 @@ class UrlFormat(msgspec.Struct, frozen=True):
     """The URL format of one kind of server.
 
     Attributes:
-        what: The display name of the server kind.
-        plain: The scheme without TLS.
-        secure: The scheme with TLS.
-        files: Maps accepted query options to their canonical names, for file paths. These options require TLS.
+        display_name: The name of the server kind in messages.
+        plain_scheme: The scheme without TLS.
+        tls_scheme: The scheme with TLS.
+        port: The default port without TLS.
+        tls_port: The default port with TLS.
+        file_options: Maps accepted query options to their canonical names, for file paths. These options require TLS.
         options: Maps all other accepted query options to their canonical names.
-        also: Maps alias schemes to canonical ones.
-        socket: The scheme for Unix sockets, or "" if they are not supported.
-        numbered: Whether a path such as `/3` selects a database.
+        scheme_aliases: Maps alias schemes to canonical ones.
+        socket_scheme: The scheme for Unix sockets, or "" if they are not supported.
+        has_databases: Whether a path such as `/3` selects a database.
     """
 
-    what: str
-    plain: str
+    display_name: str
+    plain_scheme: str
     secure: str
     port: int
-    secure_port: int
-    files: dict[str, str]
+    tls_port: int
+    file_options: dict[str, str]
     options: dict[str, str] = {}
-    also: dict[str, str] = {}
-    socket: str = ""
-    numbered: bool = False
+    scheme_aliases: dict[str, str] = {}
+    socket_scheme: str = ""
+    has_databases: bool = False
 
     @property
     def schemes(self) -> tuple[str, ...]:
-        return tuple(filter(None, (self.plain, self.secure, self.socket)))
+        return tuple(filter(None, (self.plain_scheme, self.secure, self.socket_scheme)))
 
     def __str__(self) -> str:
-        return f"{self.plain}://HOST:{self.port}"
+        return f"{self.plain_scheme}://HOST:{self.port}"
 
 
 class Address(msgspec.Struct, frozen=True):
@@ -102,63 +104,64 @@ def parse_urls(url_format: UrlFormat, text: str) -> tuple[Address, ...]:
     """
     return tuple(
         address
-        for part in _BETWEEN_URLS.split(_without_quotes(text))
-        for address in _addresses_in(url_format, _without_quotes(part))
+        for part in _URL_SEPARATOR.split(_strip_quotes(text))
+        for address in _parse_url(url_format, _strip_quotes(part))
     )
 
 
-def _without_quotes(text: str) -> str:
+def _strip_quotes(text: str) -> str:
     """Strip the surrounding quotes and whitespace that pasted text often has."""
     return text.strip().strip(_QUOTES).strip()
 
 
-def _addresses_in(url_format: UrlFormat, text: str) -> Iterator[Address]:
+def _parse_url(url_format: UrlFormat, text: str) -> Iterator[Address]:
+    """Parse one URL and yield an address for each of its hosts."""
     match = _URL.match(text)
     if match is None:
-        raise UsageError(f"expected a URL such as {url_format}{_suggested_url(url_format, text)}")
+        raise UsageError(f"expected a URL such as {url_format}{_suggest_url(url_format, text)}")
     scheme, server, path, query, fragment = match.groups()
-    scheme = url_format.also.get(scheme.lower(), scheme.lower())
+    scheme = url_format.scheme_aliases.get(scheme.lower(), scheme.lower())
     if scheme not in url_format.schemes:
-        raise UsageError(f"unsupported scheme {scheme}:// for {url_format.what}: expected {url_format}")
-    if fragment or (scheme != url_format.socket and "@" in path):
+        raise UsageError(f"unsupported scheme {scheme}:// for {url_format.display_name}: expected {url_format}")
+    if fragment or (scheme != url_format.socket_scheme and "@" in path):
         raise UsageError(f"{_ENCODING_ADVICE}: expected {url_format}")
-    user, password, hosts = _credentials(url_format, server)
-    common = Address(scheme, user=user, password=password, options=_options(url_format, scheme, query or ""))
-    if scheme == url_format.socket:
+    user, password, hosts = _split_credentials(url_format, server)
+    common = Address(scheme, user=user, password=password, options=_parse_options(url_format, scheme, query or ""))
+    if scheme == url_format.socket_scheme:
         if hosts or len(path) < 2:
-            raise UsageError(f"expected {url_format.socket}:///PATH/OF/THE/SOCKET, with three slashes")
+            raise UsageError(f"expected {url_format.socket_scheme}:///PATH/OF/THE/SOCKET, with three slashes")
         yield msgspec.structs.replace(common, path=unquote(path))
         return
-    common = msgspec.structs.replace(common, path=_database(url_format, path))
+    common = msgspec.structs.replace(common, path=_parse_database(url_format, path))
     for host in hosts.split(","):
         yield _with_host_and_port(url_format, common, host.strip(), safe_to_quote="@" in server)
 
 
-def _suggested_url(url_format: UrlFormat, text: str) -> str:
+def _suggest_url(url_format: UrlFormat, text: str) -> str:
     """Return a "did you mean" hint for a bare host or a mistyped `://`, or "" if there is no safe suggestion."""
     if "@" in text:
         return ""  # the text may contain a password
-    named = re.sub(
-        rf"\A(?:{'|'.join((*url_format.schemes, *url_format.also))})(?:[:;]/?|[:;]?//)(?!/)",
+    without_scheme = re.sub(
+        rf"\A(?:{'|'.join((*url_format.schemes, *url_format.scheme_aliases))})(?:[:;]/?|[:;]?//)(?!/)",
         "",
         text,
         flags=re.IGNORECASE,
     )
-    bare = text if named.isdecimal() else named  # in `redis:6379`, "redis" is a host name
+    bare = text if without_scheme.isdecimal() else without_scheme  # in `redis:6379`, "redis" is a host name
     host = _HOST_PORT.match(bare)
     is_host = host is not None and (host[1] or host[2]) and re.fullmatch(r"[\w.:\[\]-]+(?:/\d+)?", bare)
-    return f" (did you mean {url_format.plain}://{bare}?)" if is_host else ""
+    return f" (did you mean {url_format.plain_scheme}://{bare}?)" if is_host else ""
 
 
-def _credentials(url_format: UrlFormat, server: str) -> tuple[str, str, str]:
+def _split_credentials(url_format: UrlFormat, server: str) -> tuple[str, str, str]:
     """Split the authority part of a URL into `(user, password, hosts)`."""
-    before, at, hosts = server.rpartition("@")
-    if "@" in before and "," in before:
+    userinfo, at, hosts = server.rpartition("@")
+    if "@" in userinfo and "," in userinfo:
         raise UsageError(
             f"give the user and password once, before the first host; {_ENCODING_ADVICE}: expected {url_format}"
         )
-    user, _, password = before.partition(":")
-    if at and not before.strip(":"):
+    user, _, password = userinfo.partition(":")
+    if at and not userinfo.strip(":"):
         raise UsageError(f"missing user and password before the @: expected {url_format}")
     return unquote(user), unquote(password), hosts
 
@@ -166,14 +169,16 @@ def _credentials(url_format: UrlFormat, server: str) -> tuple[str, str, str]:
 def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, safe_to_quote: bool) -> Address:
     """Return `common` with the host and port in `text`. `safe_to_quote` means that `text` holds no password."""
     if text.count(":") > 1 and not text.startswith("["):
-        raise UsageError(f"an IPv6 address needs brackets: expected {url_format.plain}://[::1]:{url_format.port}")
+        raise UsageError(
+            f"an IPv6 address needs brackets: expected {url_format.plain_scheme}://[::1]:{url_format.port}"
+        )
     match = _HOST_PORT.match(text)
     host = (match[1] or match[2]) if match is not None else ""
     if match is None or not host:
         raise UsageError(f"missing host: expected {url_format}")
     port = match[3]
     if port is None:
-        port = str(url_format.secure_port if common.scheme == url_format.secure else url_format.port)
+        port = str(url_format.tls_port if common.scheme == url_format.secure else url_format.port)
     if not port:
         raise UsageError(f"missing port after {host}: expected {url_format}")
     if not (port.isascii() and port.isdecimal() and 0 < int(port) < 65_536):
@@ -182,36 +187,38 @@ def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, sa
     return msgspec.structs.replace(common, host=host.lower(), port=int(port))
 
 
-def _database(url_format: UrlFormat, path: str) -> str:
+def _parse_database(url_format: UrlFormat, path: str) -> str:
+    """Parse a URL's path into a database such as "/3", or "" if the path is empty."""
     number = path.strip("/")
     if not number:
         return ""
-    if url_format.numbered and number.isascii() and number.isdecimal():
+    if url_format.has_databases and number.isascii() and number.isdecimal():
         return f"/{int(number)}"
-    if url_format.numbered:
+    if url_format.has_databases:
         raise UsageError(f"invalid database number after the /: expected {url_format}/0")
-    raise UsageError(f"unexpected path in the URL of {url_format.what}: expected {url_format}")
+    raise UsageError(f"unexpected path in the URL of {url_format.display_name}: expected {url_format}")
 
 
-def _options(url_format: UrlFormat, scheme: str, query: str) -> dict[str, str]:
-    names = {**url_format.files, **url_format.options}
+def _parse_options(url_format: UrlFormat, scheme: str, query: str) -> dict[str, str]:
+    """Parse a URL's query into options under their canonical names."""
+    names = {**url_format.file_options, **url_format.options}
     found = {}
     for name, value in parse_qsl(query, keep_blank_values=True):
-        known = names.get(name.lower())
-        if known is None:
+        canonical = names.get(name.lower())
+        if canonical is None:
             if "@" in query:  # probably the rest of a password that contains a question mark
                 raise UsageError(f"{_ENCODING_ADVICE}: expected {url_format}")
             raise UsageError(f"unknown option {name!r}{did_you_mean(name, names)}: expected {', '.join(names)}")
-        found[known] = _file(url_format, scheme, name, value) if name.lower() in url_format.files else value
+        found[canonical] = (
+            _check_tls_file(url_format, scheme, name, value) if name.lower() in url_format.file_options else value
+        )
     return found
 
 
-def _file(url_format: UrlFormat, scheme: str, name: str, value: str) -> str:
+def _check_tls_file(url_format: UrlFormat, scheme: str, name: str, value: str) -> str:
     """Validate a TLS file option, and return an absolute path: a run's processes have another working directory."""
     if scheme != url_format.secure:
-        raise UsageError(
-            f"{name} requires TLS: expected {url_format.secure}://HOST:{url_format.secure_port}?{name}=FILE"
-        )
+        raise UsageError(f"{name} requires TLS: expected {url_format.secure}://HOST:{url_format.tls_port}?{name}=FILE")
     path = Path(value)
     with suppress(RuntimeError):  # `~` with an unknown user; reported below as a missing file
         path = path.expanduser()
@@ -221,7 +228,7 @@ def _file(url_format: UrlFormat, scheme: str, name: str, value: str) -> str:
     return str(path)
 
 
-ETCD = UrlFormat("etcd", "etcd", "etcds", 2379, 2379, TLS_FILES, also={"http": "etcd", "https": "etcds"})
+ETCD = UrlFormat("etcd", "etcd", "etcds", 2379, 2379, TLS_FILES, scheme_aliases={"http": "etcd", "https": "etcds"})
 REDIS = UrlFormat(
     "Redis",
     "redis",
@@ -238,8 +245,8 @@ REDIS = UrlFormat(
         "ssl_certfile": "ssl_certfile",
         "ssl_keyfile": "ssl_keyfile",
     },
-    socket="unix",
-    numbered=True,
+    socket_scheme="unix",
+    has_databases=True,
     options={name: name for name in ("db", "username", "password", "ssl_cert_reqs", "ssl_check_hostname")},
 )
 MQTT = UrlFormat("MQTT", "mqtt", "mqtts", 1883, 8883, TLS_FILES)

@@ -7,10 +7,10 @@ import os
 from collections.abc import Sequence
 from typing import Final, NoReturn
 
-# An allowlist, because servers read far more than their own prefix: etcd takes every flag from ETCD_*, sends peer
-# traffic through HTTP_PROXY and obeys GOMAXPROCS and GODEBUG; Redis does not start with an unknown locale. These
-# variables only let the program run.
-INHERITED: Final = (
+# The variables that servers inherit, which only let the program run. This is an allowlist because many variables
+# affect a server: etcd takes every flag from ETCD_*, sends peer traffic through HTTP_PROXY and obeys GOMAXPROCS and
+# GODEBUG, and Redis does not start with an unknown locale.
+INHERITED_VARIABLES: Final = (
     "PATH",
     "HOME",
     "USER",
@@ -26,7 +26,7 @@ INHERITED: Final = (
 
 def server_environment() -> dict[str, str]:
     """Return a minimal environment, so that only the command line and configuration file configure a server."""
-    return {name: os.environ[name] for name in INHERITED if name in os.environ}
+    return {name: os.environ[name] for name in INHERITED_VARIABLES if name in os.environ}
 
 
 def exec_server(argv: Sequence[str]) -> NoReturn:

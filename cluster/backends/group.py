@@ -37,7 +37,7 @@ INSTALLED_PROGRAMS = {
     "mqtt": {"mosquitto": "cluster.backends.mqtt.local"},
 }
 
-# Writes (process, event, fields) to a server's trace, for display and coverage.
+# Writes an event to a server's trace file. The arguments are the process name, the event name and its fields.
 Trace = Callable[[str, str, Mapping[str, Any]], None]
 
 
@@ -50,7 +50,7 @@ class GroupSpec(msgspec.Struct, frozen=True):
         folder: A directory reserved for this backend.
         options: Options from the incident spec, with settings resolved. The backend applies `scale` to the timers.
         registry: The URLs of another backend that these servers use for discovery.
-        clock: The shared page of the run's clock (see `run_clock`) if the run can be frozen, or else "".
+        clock: The path of the run's shared clock (see `run_clock`) if the run can be frozen, or else "".
     """
 
     names: tuple[str, ...]
@@ -82,7 +82,7 @@ class Group:
     urls: tuple[str, ...]
     # Whether the servers inject faults on the links between them themselves.
     injects_link_faults = False
-    # The peer listen addresses of servers that cannot inject link faults themselves. A proxy is placed before each.
+    # The addresses on which servers that cannot inject link faults listen for each other. Each one gets a proxy.
     peers: tuple[str, ...] = ()
     # Whether the servers keep running while the run is frozen, because their clocks cannot be stopped.
     runs_while_frozen = False
@@ -95,7 +95,7 @@ class Group:
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
         """Return the request to start or restart a server, which keeps its data on disk.
 
-        If proxies lie between the servers, `urls` are the addresses to dial instead of `peers` or the servers' own.
+        If the servers connect to each other through proxies, `urls` are the addresses of those proxies.
         """
         raise NotImplementedError
 

@@ -29,7 +29,7 @@ PROBE_TIMEOUT_S = 10.0
 
 
 class ProbeRequest(msgspec.Struct, frozen=True):
-    """The servers of one backend to check. At least `enough` of them must be usable."""
+    """The servers of one backend to check. At least `min_usable` of them must be usable."""
 
     kind: str
     urls: tuple[str, ...]
@@ -40,8 +40,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
     """The result for one backend.
 
     Attributes:
-        refused: Why too few servers are usable, or "" on success.
-        least_ms: The servers' minimum lease TTL in milliseconds, or 0 if there is none.
+        error: Why too few servers are usable, or "" on success.
+        min_ttl_ms: The servers' minimum lease TTL in milliseconds, or 0 if there is none.
     """
 
     refused: str = ""
@@ -80,6 +80,7 @@ async def _check_all(requests: dict[str, ProbeRequest]) -> dict[str, ProbeResult
 
 
 async def _check_servers(request: ProbeRequest) -> ProbeResult:
+    """Check all servers of one backend concurrently, with the check function of the backend's kind."""
     url_format = _url_format(request)
     module, _, function = load_backend_kind(request.kind).CHECK.partition(":")
     check = getattr(importlib.import_module(module), function)
@@ -97,7 +98,7 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
                 f"{address.endpoint}: connected, but received no valid response within {CHECK_TIMEOUT_S:g} s"
             )
         except (EnvironmentFailed, UsageError) as error:
-            if address.scheme == url_format.plain and await speaks_tls(address):
+            if address.scheme == url_format.plain_scheme and await speaks_tls(address):
                 return ProbeResult(f"{address.endpoint}: the server requires TLS: use {url_format.secure}://HOST:PORT")
             return ProbeResult(str(error) if address.endpoint in str(error) else f"{address.endpoint}: {error}")
 
@@ -111,12 +112,12 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
 async def _diagnose_connection(url_format: UrlFormat, address: Address) -> str:
     if address.scheme != url_format.secure:
         return await diagnose_connection(address)
-    files = {url_format.files[name]: name for name in ("cacert", "cert", "key")}
+    files = {url_format.file_options[name]: name for name in ("cacert", "cert", "key")}
     try:
-        secure = build_tls_context(**{files[name]: value for name, value in address.options.items() if name in files})
+        tls = build_tls_context(**{files[name]: value for name, value in address.options.items() if name in files})
     except OSError as error:
         return f"cannot load the certificates: {error.strerror or error}"
-    return await diagnose_connection(address, secure)
+    return await diagnose_connection(address, tls)
 
 
 async def _main() -> None:

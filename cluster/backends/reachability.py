@@ -13,7 +13,7 @@ import ssl
 from cluster.backends.address import Address
 
 RESPONSE_TIMEOUT_S = 3.0
-_TLS_REFUSAL_WITHIN_S = 0.3
+_TLS_REJECTION_WAIT_S = 0.3
 _REASONS = {
     errno.ECONNREFUSED: "connection refused",
     errno.EHOSTUNREACH: "no route to host",
@@ -33,20 +33,20 @@ def build_tls_context(cacert: str = "", cert: str = "", key: str = "") -> ssl.SS
     return context
 
 
-async def diagnose_connection(address: Address, secure: ssl.SSLContext | None = None) -> str:
-    """Try to connect, with TLS if `secure` is given. Return the reason for failure, or "" on success."""
+async def diagnose_connection(address: Address, tls: ssl.SSLContext | None = None) -> str:
+    """Try to connect, with TLS if `tls` is given. Return the reason for failure, or "" on success."""
     try:
         async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             if address.host:
-                reader, writer = await asyncio.open_connection(address.host, address.port, ssl=secure)
+                reader, writer = await asyncio.open_connection(address.host, address.port, ssl=tls)
             else:
                 reader, writer = await asyncio.open_unix_connection(address.path)
         try:
-            return await _wait_for_tls_refusal(reader) if secure is not None else ""
+            return await _wait_for_tls_rejection(reader) if tls is not None else ""
         finally:
             writer.close()
     except TimeoutError:
-        return f"no {'TLS ' if secure else ''}response within {RESPONSE_TIMEOUT_S:g} s"
+        return f"no {'TLS ' if tls else ''}response within {RESPONSE_TIMEOUT_S:g} s"
     except socket.gaierror as error:
         return f"host not found ({error.strerror})"
     except UnicodeError:
@@ -56,14 +56,14 @@ async def diagnose_connection(address: Address, secure: ssl.SSLContext | None = 
     except ssl.SSLError as error:
         return _tls_failure_text(error)
     except OSError as error:
-        stage = " during the TLS handshake" if secure and isinstance(error, ConnectionResetError) else ""
+        stage = " during the TLS handshake" if tls and isinstance(error, ConnectionResetError) else ""
         return f"{_os_error_text(error)}{stage}"
 
 
-async def _wait_for_tls_refusal(reader: asyncio.StreamReader) -> str:
+async def _wait_for_tls_rejection(reader: asyncio.StreamReader) -> str:
     """Wait briefly for an `SSLError`: in TLS 1.3, a server rejects a client certificate only after the handshake."""
     try:
-        async with asyncio.timeout(_TLS_REFUSAL_WITHIN_S):
+        async with asyncio.timeout(_TLS_REJECTION_WAIT_S):
             await reader.read(1)
     except TimeoutError:
         pass
@@ -90,5 +90,5 @@ async def speaks_tls(address: Address) -> bool:
     unverified = ssl.create_default_context()
     unverified.check_hostname = False
     unverified.verify_mode = ssl.CERT_NONE
-    why = await diagnose_connection(address, unverified) if address.host else "a Unix socket"
-    return not why or "certificate" in why
+    reason = await diagnose_connection(address, unverified) if address.host else "a Unix socket"
+    return not reason or "certificate" in reason

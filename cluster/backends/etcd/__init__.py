@@ -1,5 +1,5 @@
 """The etcd-style key-value backend.
 
-`interface` defines the client API. The built-in Raft group (`embedded`, `raft_client`) and real etcd (`local`,
-`etcd_client`) implement it.
+`interface` defines the client API. It has two implementations: faultline's own Raft cluster (`embedded` starts it and
+`raft_client` is its client), and real etcd (`local` and `etcd_client`).
 """

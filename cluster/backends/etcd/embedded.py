@@ -1,7 +1,8 @@
-"""The built-in Raft cluster as an incident backend. Its nodes report to the runner as they would to a supervisor.
+"""Runs faultline's own Raft cluster as the key-value backend of an incident.
 
-The runner starts and signals the processes; this module only mirrors their state. Nodes call themselves `n1`, `n2`,
-and so on, as in a lab. Outside this module, only their process names (`kv1`, `kv2`, ...) are used.
+The incident runner starts and signals the node processes. This module stands in for the lab's supervisor: it receives
+the nodes' telemetry and tracks their state. Nodes call themselves `n1`, `n2`, and so on, as in a lab. Outside this
+module, only their process names (`kv1`, `kv2`, ...) are used.
 
 Invariants:
 - The backend is up once a linearizable read through each node has succeeded, which needs a leader and a majority.
@@ -60,7 +61,7 @@ PORTS_EACH = 1
 
 _ENTRY = "cluster.node.process:run"
 _STATE_INTERVAL_US: Micros = 100 * MS
-_CONFIRMED_WITHIN_S = 5.0
+_CONFIRM_TIMEOUT_S = 5.0
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
@@ -69,7 +70,7 @@ def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
 
 
 class RaftGroup(Group):
-    """A `Group` of servers for the runner, and the `ProcessRegistry` of its own `Collector`."""
+    """The nodes of the Raft cluster. It is also the `ProcessRegistry` of the `Collector` that gathers their events."""
 
     injects_link_faults = True
 
@@ -85,7 +86,9 @@ class RaftGroup(Group):
         self._pids = dict.fromkeys(self._process_of_node, 0)
         self._serving: set[NodeId] = set()
         self._plan = FaultPlan()
-        self._confirmed = dict.fromkeys(self._process_of_node, 0)  # the newest plan version that each node has applied
+        self._plan_versions = dict.fromkeys(
+            self._process_of_node, 0
+        )  # the newest plan version that each node has applied
         self._event_arrived = asyncio.Event()
         self._event_hub = EventHub()
         clock = LabClock()
@@ -131,10 +134,10 @@ class RaftGroup(Group):
         """Wait until a linearizable read that starts at this node succeeds, possibly after a redirect to the leader."""
         node = self._node_of_process[name]
         while self._event_hub.view.nodes[node].process != "up":
-            await self._next_report()
+            await self._wait_for_event()
         kv = RaftKv(self.urls, f"wait.{name}", random.Random(self._spec.seed), first=node)
         try:
-            while not await _is_served(kv):
+            while not await _serves_reads(kv):
                 pass
         finally:
             await kv.close()
@@ -185,20 +188,22 @@ class RaftGroup(Group):
         self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members)))
         self._connected.set_plan(plan)
         try:
-            async with asyncio.timeout(_CONFIRMED_WITHIN_S):
-                while self._unconfirmed():
-                    await self._next_report()
+            async with asyncio.timeout(_CONFIRM_TIMEOUT_S):
+                while self._unconfirmed_nodes():
+                    await self._wait_for_event()
         except TimeoutError:
-            late = ", ".join(self._process_of_node[node] for node in self._unconfirmed())
-            raise EnvironmentFailed(f"{late} did not apply a network fault within {_CONFIRMED_WITHIN_S:g} s") from None
+            unconfirmed = ", ".join(self._process_of_node[node] for node in self._unconfirmed_nodes())
+            raise EnvironmentFailed(
+                f"{unconfirmed} did not apply a network fault within {_CONFIRM_TIMEOUT_S:g} s"
+            ) from None
 
-    def _unconfirmed(self) -> list[NodeId]:
+    def _unconfirmed_nodes(self) -> list[NodeId]:
         """Return the running nodes that have not confirmed the newest fault plan."""
         nodes = self._event_hub.view.nodes
         return [
             node
             for node in self._process_of_node
-            if nodes[node].process == "up" and self._confirmed[node] < self._plan.version
+            if nodes[node].process == "up" and self._plan_versions[node] < self._plan.version
         ]
 
     # ---- what the nodes report ----------------------------------------------------------------------------------
@@ -215,6 +220,7 @@ class RaftGroup(Group):
         return self._epochs[name]
 
     def ready(self, event: NodeReady) -> None:
+        """Record that a node has started to serve requests."""
         self._serving.add(event.node)
         self._emit_process_state(event.node, event.at_us, "up", "serves")
 
@@ -230,7 +236,7 @@ class RaftGroup(Group):
                 }
                 self._trace_event(event, "raft.role", fields)
             case FaultHeard():
-                self._confirmed[event.node] = event.version
+                self._plan_versions[event.node] = event.version
                 self._trace_event(event, "raft.plan", {"version": event.version})
             case NodeState():
                 dropped = sum(count for _, count in event.dropped)
@@ -247,11 +253,11 @@ class RaftGroup(Group):
         """Trace an event, converting its timestamp from machine time to run time, which excludes freezes."""
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 
-    async def _next_report(self) -> None:
+    async def _wait_for_event(self) -> None:
         await self._event_arrived.wait()
 
 
-async def _is_served(kv: RaftKv) -> bool:
+async def _serves_reads(kv: RaftKv) -> bool:
     """Return whether a linearizable read succeeded before the client gave up."""
     try:
         await kv.barrier()

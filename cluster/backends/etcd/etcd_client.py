@@ -48,7 +48,7 @@ _RETRY_S = 0.05
 _NO_USER_ERROR = "user name is empty"
 _END_OF_KEYS = b"\0"  # as a range end, this means unbounded
 # Status codes with which etcd rejects a request before executing it.
-_REFUSALS = (
+_REJECTION_CODES = (
     rpc.StatusCode.INVALID_ARGUMENT,
     rpc.StatusCode.FAILED_PRECONDITION,
     rpc.StatusCode.UNAUTHENTICATED,
@@ -79,10 +79,10 @@ class EtcdKv:
         )
 
     @classmethod
-    async def open(cls, urls: Iterable[str], timeout_ms: float, within_s: float = 0.0) -> EtcdKv:
+    async def open(cls, urls: Iterable[str], timeout_ms: float, connect_timeout_s: float = 0.0) -> EtcdKv:
         """Create a client, and wait until the cluster serves a linearizable read.
 
-        Raise `EnvironmentFailed` if the read is rejected, or does not succeed within `within_s` (0 means
+        Raise `EnvironmentFailed` if the read is rejected, or does not succeed within `connect_timeout_s` (0 means
         `CONNECT_TIMEOUT_S`).
         """
         urls = tuple(urls)
@@ -90,20 +90,20 @@ class EtcdKv:
         kv = await cls.from_urls(urls, timeout_ms)
         failures: list[rpc.AioRpcError] = []
         try:
-            async with asyncio.timeout(within_s or CONNECT_TIMEOUT_S):
+            async with asyncio.timeout(connect_timeout_s or CONNECT_TIMEOUT_S):
                 await kv._wait_until_serving(failures)
         except TimeoutError:
             await kv.close()
-            why = f": {_connect_failure(failures[-1]) or _details(failures[-1])}" if failures else ""
-            raise EnvironmentFailed(f"cannot reach etcd at {endpoints}{why}") from None
+            reason = f": {_connect_failure(failures[-1]) or _details(failures[-1])}" if failures else ""
+            raise EnvironmentFailed(f"cannot reach etcd at {endpoints}{reason}") from None
         except Refused as refused:
             await kv.close()
-            why = (
+            reason = (
                 "authentication required: use etcd://USER:PASSWORD@HOST:PORT"
                 if _NO_USER_ERROR in str(refused)
                 else str(refused)
             )
-            raise EnvironmentFailed(f"etcd at {endpoints} rejected the request: {why}") from None
+            raise EnvironmentFailed(f"etcd at {endpoints} rejected the request: {reason}") from None
         return kv
 
     async def _wait_until_serving(self, failures: list[rpc.AioRpcError]) -> None:
@@ -112,7 +112,7 @@ class EtcdKv:
             try:
                 await self._members.call("kv", "Range", rpc.RangeRequest(key=KEY_PREFIX.encode()))
             except rpc.AioRpcError as error:
-                if error.code() in _REFUSALS:
+                if error.code() in _REJECTION_CODES:
                     raise Refused(_error_text(error)) from error
                 failures[:] = [error]
                 await asyncio.sleep(_RETRY_S)
@@ -124,11 +124,11 @@ class EtcdKv:
     async def get(self, key: str, mode: str = LINEARIZABLE) -> KeyValue | None:
         request = rpc.RangeRequest(key=key.encode(), serializable=mode == SERIALIZABLE)
         found = (await self._read("kv", "Range", request)).kvs
-        return _key_value(found[0]) if found else None
+        return _decode_key_value(found[0]) if found else None
 
     async def range(self, first: str, end: str | None, limit: int = 1_000) -> tuple[KeyValue, ...]:
-        request = rpc.RangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit)
-        return tuple(map(_key_value, (await self._read("kv", "Range", request)).kvs))
+        request = rpc.RangeRequest(key=first.encode(), range_end=_encode_range_end(end), limit=limit)
+        return tuple(map(_decode_key_value, (await self._read("kv", "Range", request)).kvs))
 
     async def prefix(self, prefix: str, limit: int = 1_000) -> tuple[KeyValue, ...]:
         first, end = span.of_prefix(prefix)
@@ -147,12 +147,12 @@ class EtcdKv:
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
     ) -> TxnResult:
         request = rpc.TxnRequest(
-            compare=[_compare(compare) for compare in compares],
-            success=[_step_request(step) for step in then],
-            failure=[_step_request(step) for step in otherwise],
+            compare=[_encode_compare(compare) for compare in compares],
+            success=[_encode_step(step) for step in then],
+            failure=[_encode_step(step) for step in otherwise],
         )
         response = await self._write("kv", "Txn", request)
-        return TxnResult(response.succeeded, tuple(map(_step_result, response.responses)))
+        return TxnResult(response.succeeded, tuple(map(_decode_step_result, response.responses)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
@@ -178,6 +178,7 @@ class EtcdKv:
         await self._members.close()
 
     async def _read(self, stub: str, method: str, request: Any) -> Any:
+        """Send a read, and retry it on other members until the timeout. Raise `Refused` if it fails."""
         clock = asyncio.get_running_loop().time
         deadline_s = clock() + self._members.timeout_s
         members = len(self._members)
@@ -188,15 +189,16 @@ class EtcdKv:
                 return await self._members.call(stub, method, request, self._members.timeout_s / members)
             except rpc.AioRpcError as error:
                 # Try every member, even if a stall of this machine has already used up the timeout.
-                if error.code() in _REFUSALS or (clock() >= deadline_s and attempts >= members):
+                if error.code() in _REJECTION_CODES or (clock() >= deadline_s and attempts >= members):
                     raise Refused(_error_text(error)) from error
             await asyncio.sleep(_RETRY_S)
 
     async def _write(self, stub: str, method: str, request: Any) -> Any:
+        """Send a write once. Raise `Refused` if etcd rejected it, or `OutcomeUnknown` for any other failure."""
         try:
             return await self._members.call(stub, method, request)
         except rpc.AioRpcError as error:
-            raise (Refused if error.code() in _REFUSALS else OutcomeUnknown)(_error_text(error)) from error
+            raise (Refused if error.code() in _REJECTION_CODES else OutcomeUnknown)(_error_text(error)) from error
 
 
 async def check(url: str) -> int:
@@ -204,7 +206,7 @@ async def check(url: str) -> int:
 
     Return the server's minimum lease TTL in milliseconds.
     """
-    kv = await EtcdKv.open((url,), timeout_ms=1_000 * RESPONSE_TIMEOUT_S, within_s=RESPONSE_TIMEOUT_S)
+    kv = await EtcdKv.open((url,), timeout_ms=1_000 * RESPONSE_TIMEOUT_S, connect_timeout_s=RESPONSE_TIMEOUT_S)
     try:
         lease, min_ttl_s = await kv.grant_with_ttl(1_000)
         await kv.put(f"{KEY_PREFIX}check:{secrets.token_hex(8)}", "", lease)
@@ -234,7 +236,7 @@ def _details(error: rpc.AioRpcError) -> str:
 # ---- message conversion -----------------------------------------------------------------------------------------
 
 
-def _compare(compare: Compare) -> Any:
+def _encode_compare(compare: Compare) -> Any:
     operand = compare.operand.encode() if isinstance(compare.operand, str) else compare.operand
     return rpc.Compare(
         key=compare.key.encode(),
@@ -244,7 +246,7 @@ def _compare(compare: Compare) -> Any:
     )
 
 
-def _step_request(step: TxnStep) -> Any:
+def _encode_step(step: TxnStep) -> Any:
     match step:
         case Put(key=key, value=value, lease=lease):
             return rpc.RequestOp(request_put=rpc.PutRequest(key=key.encode(), value=value.encode(), lease=lease))
@@ -252,20 +254,20 @@ def _step_request(step: TxnStep) -> Any:
             return rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=key.encode()))
         case DeleteRange(first=first, end=end):
             return rpc.RequestOp(
-                request_delete_range=rpc.DeleteRangeRequest(key=first.encode(), range_end=_encoded_end_of_range(end))
+                request_delete_range=rpc.DeleteRangeRequest(key=first.encode(), range_end=_encode_range_end(end))
             )
         case Range(first=first, end=end, limit=limit, revision=revision):
             request = rpc.RangeRequest(
-                key=first.encode(), range_end=_encoded_end_of_range(end), limit=limit, revision=revision
+                key=first.encode(), range_end=_encode_range_end(end), limit=limit, revision=revision
             )
             return rpc.RequestOp(request_range=request)
 
 
-def _encoded_end_of_range(end: str | None) -> bytes:
+def _encode_range_end(end: str | None) -> bytes:
     return _END_OF_KEYS if end is None else end.encode()
 
 
-def _step_result(response: Any) -> PutResult | Deleted | Page:
+def _decode_step_result(response: Any) -> PutResult | Deleted | Page:
     match response.WhichOneof("response"):
         case "response_put":
             return PutResult(response.response_put.header.revision)
@@ -273,10 +275,10 @@ def _step_result(response: Any) -> PutResult | Deleted | Page:
             return Deleted(response.response_delete_range.deleted)
         case _:
             found = response.response_range
-            return Page(tuple(map(_key_value, found.kvs)), found.more, found.count)
+            return Page(tuple(map(_decode_key_value, found.kvs)), found.more, found.count)
 
 
-def _key_value(item: Any) -> KeyValue:
+def _decode_key_value(item: Any) -> KeyValue:
     return KeyValue(
         item.key.decode(), item.value.decode(), item.create_revision, item.mod_revision, item.version, item.lease
     )

@@ -4,7 +4,7 @@ Invariants:
 - A member is ready when `/health`, which performs a linearizable read, reports it healthy.
 - Members listen on loopback only, without authentication. Any local user can connect during the run.
 - Leadership comes from polling the status of each running member five times per second.
-- Members cannot inject link faults. They dial the peer URLs given to `launch`, where the runner can place proxies.
+- Members cannot inject link faults. They connect to the peer URLs given to `launch`, which can be the runner's proxies.
 """
 
 from __future__ import annotations
@@ -40,8 +40,8 @@ _HEARTBEAT_MS = 100  # same as the built-in group at scale 1
 _ELECTION_HEARTBEATS = 5  # the election timeout in heartbeats; the minimum that etcd accepts
 # etcd's minimum lease TTL in election timeouts, which it rounds up to whole seconds.
 _LEASE_ELECTION_TIMEOUTS = 1.5
-_HEALTH = b"GET /health HTTP/1.0\r\n\r\n"
-_STATUS = b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"
+_HEALTH_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
+_STATUS_REQUEST = b"POST /v3/maintenance/status HTTP/1.0\r\nContent-Length: 2\r\n\r\n{}"
 _STATES = {Started: "up", Continued: "up", Stopped: "paused", Exited: "down"}
 
 
@@ -79,17 +79,17 @@ class EtcdGroup(Group):
         self._trace = trace
         self._program = program
         self._ports = dict(zip(spec.names, spec.ports, strict=False))
-        self._listen = tuple(f"http://127.0.0.1:{port}" for port in spec.ports[count:])
+        self._peer_listen_urls = tuple(f"http://127.0.0.1:{port}" for port in spec.ports[count:])
         self._states = dict.fromkeys(spec.names, "down")
         self._last_status: dict[str, Status] = {}  # running members only
-        self._ids: dict[int, str] = {0: ""}
+        self._member_names: dict[int, str] = {0: ""}  # by member ID
         self._leader_of_term: dict[int, str] = {}
         self.urls = tuple(f"etcd://127.0.0.1:{port}" for port in self._ports.values())
-        self.peers = self._listen if count > 1 else ()
+        self.peers = self._peer_listen_urls if count > 1 else ()
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
         """Return the launch command of a member. `urls` are the advertised peer URLs of all members, including it."""
-        peers = dict(zip(self._spec.names, urls if self.peers and urls else self._listen, strict=True))
+        peers = dict(zip(self._spec.names, urls if self.peers and urls else self._peer_listen_urls, strict=True))
         client = f"http://127.0.0.1:{self._ports[name]}"
         heartbeat_ms = heartbeat_interval_ms(self._spec)
         argv = (
@@ -105,7 +105,7 @@ class EtcdGroup(Group):
             "--advertise-client-urls",
             client,
             "--listen-peer-urls",
-            self._listen[self._spec.names.index(name)],
+            self._peer_listen_urls[self._spec.names.index(name)],
             "--initial-advertise-peer-urls",
             peers[name],
             "--heartbeat-interval",
@@ -117,7 +117,7 @@ class EtcdGroup(Group):
 
     async def wait_ready(self, name: str) -> None:
         while True:
-            if b'"health":"true"' in await _send_http(self._ports[name], _HEALTH):
+            if b'"health":"true"' in await _send_http(self._ports[name], _HEALTH_REQUEST):
                 return
             await asyncio.sleep(_RETRY_S)
 
@@ -134,7 +134,8 @@ class EtcdGroup(Group):
                 tasks.create_task(self._poll_status(name))
 
     async def _poll_status(self, name: str) -> None:
-        before: Mapping[str, object] = {}
+        """Poll a member's status for the whole run, and write its role changes and log position to its trace."""
+        last_role: Mapping[str, object] = {}
         while True:
             if (
                 self._states[name] == "up"
@@ -146,16 +147,16 @@ class EtcdGroup(Group):
                     await asyncio.sleep(_POLL_S)
                     continue
                 self._last_status[name] = status
-                self._ids[status.header.member_id] = name
-                leader = self._ids.get(status.leader, "")
+                self._member_names[status.header.member_id] = name
+                leader = self._member_names.get(status.leader, "")
                 role = {
                     "role": "leader" if status.is_leader else "follower",
                     "term": status.raft_term,
                     "leader": leader,
                 }
-                if role != before:
+                if role != last_role:
                     self._trace(name, "raft.role", role)
-                    before = role
+                    last_role = role
                 state = {"commit": status.raft_index, "applied": status.raft_applied_index}
                 self._trace(name, "raft.state", {"role": role["role"], "term": status.raft_term, **state})
             await asyncio.sleep(_POLL_S)
@@ -181,10 +182,10 @@ class EtcdGroup(Group):
 
 def heartbeat_interval_ms(spec: GroupSpec) -> int:
     """Return the scaled heartbeat interval in milliseconds, capped so that etcd allows the spec's lease TTL."""
-    wanted_ms = _HEARTBEAT_MS * spec.scale
+    interval_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:
-        wanted_ms = min(wanted_ms, lease / _LEASE_ELECTION_TIMEOUTS / _ELECTION_HEARTBEATS)
-    return max(1, math.floor(wanted_ms))
+        interval_ms = min(interval_ms, lease / _LEASE_ELECTION_TIMEOUTS / _ELECTION_HEARTBEATS)
+    return max(1, math.floor(interval_ms))
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> EtcdGroup:
@@ -208,7 +209,7 @@ async def _fetch_status(port: int) -> Status | None:
     """Return a member's status, or None if it does not send a valid response in time."""
     try:
         async with asyncio.timeout(_POLL_S):
-            head, _, body = (await _send_http(port, _STATUS)).partition(b"\r\n\r\n")
+            head, _, body = (await _send_http(port, _STATUS_REQUEST)).partition(b"\r\n\r\n")
     except TimeoutError:
         return None
     try:

@@ -1,7 +1,7 @@
 """gRPC channels to the members of an etcd cluster, with authentication and failover.
 
 Invariants:
-- A call is sent to one member, once. It is resent only after an expired auth token, which etcd rejects up front.
+- A call is sent to one member, once. It is resent only if its auth token expired, in which case it had no effect.
 - Proxy environment variables are ignored.
 - Host names are resolved by the system resolver, not by gRPC's.
 """
@@ -22,7 +22,7 @@ from aetcd import rpc
 from cluster.backends.address import ETCD, Address
 from cluster.core.errors import EnvironmentFailed
 
-CONNECT_S = 2.0
+CONNECT_TIMEOUT_S = 2.0
 _FINAL_CONNECTION_STATES = (
     grpc.ChannelConnectivity.READY,
     grpc.ChannelConnectivity.TRANSIENT_FAILURE,
@@ -55,10 +55,10 @@ class Member:
         self.needs_login = bool(address.user)
         self.token: tuple[tuple[str, str], ...] = ()
 
-    async def connected(self) -> bool:
-        """Return whether the channel is ready, waiting up to `CONNECT_S`, since a powered-off host never responds."""
+    async def wait_connected(self) -> bool:
+        """Return whether the channel connects within `CONNECT_TIMEOUT_S`. A powered-off host never responds."""
         try:
-            async with asyncio.timeout(CONNECT_S):
+            async with asyncio.timeout(CONNECT_TIMEOUT_S):
                 while (state := self.channel.get_state(try_to_connect=True)) not in _FINAL_CONNECTION_STATES:
                     await self.channel.wait_for_state_change(state)
         except TimeoutError:
@@ -86,27 +86,30 @@ class Members:
     def __len__(self) -> int:
         return len(self._members)
 
-    async def call(self, stub: str, method: str, request: Any, within_s: float = 0.0) -> Any:
-        """Call a gRPC method on a connected member. `within_s` overrides `timeout_s`. Raise `AioRpcError` on error."""
-        within_s = within_s or self.timeout_s
+    async def call(self, stub: str, method: str, request: Any, timeout_s: float = 0.0) -> Any:
+        """Call a gRPC method on a connected member. A nonzero `timeout_s` overrides the default timeout.
+
+        Raise `AioRpcError` if the call fails.
+        """
+        timeout_s = timeout_s or self.timeout_s
         member = await self._pick_member()
         try:
             if member.needs_login and not member.token:
-                await member.log_in(within_s)
-            return await self._send(member, stub, method, request, within_s)
+                await member.log_in(timeout_s)
+            return await self._send(member, stub, method, request, timeout_s)
         except rpc.AioRpcError as error:
             if error.code() in _UNREACHABLE_CODES:
                 self._rotate_past(member)
             if error.code() is not rpc.StatusCode.UNAUTHENTICATED or not member.needs_login:
                 raise
-        await member.log_in(within_s)
-        return await self._send(member, stub, method, request, within_s)
+        await member.log_in(timeout_s)
+        return await self._send(member, stub, method, request, timeout_s)
 
-    async def _send(self, member: Member, stub: str, method: str, request: Any, within_s: float) -> Any:
+    async def _send(self, member: Member, stub: str, method: str, request: Any, timeout_s: float) -> Any:
         invoke = getattr(getattr(member, stub), method)
         if method != "LeaseKeepAlive":
-            return await invoke(request, timeout=within_s, metadata=member.token)
-        async for response in invoke([request], timeout=within_s, metadata=member.token):
+            return await invoke(request, timeout=timeout_s, metadata=member.token)
+        async for response in invoke([request], timeout=timeout_s, metadata=member.token):
             return response
         raise AssertionError("an empty response stream raises an error")
 
@@ -114,7 +117,7 @@ class Members:
         """Return the first connected member. If there is none, return the next one, whose error will explain why."""
         for _ in tuple(self._members):
             member = self._members[0]
-            if await member.connected():
+            if await member.wait_connected():
                 return member
             self._rotate_past(member)
         return self._members[0]

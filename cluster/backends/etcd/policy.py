@@ -1,12 +1,12 @@
-"""Builds the node policy of the built-in Raft group from the backend options in an incident spec.
+"""Builds the `Policy` (protocol settings) of the built-in Raft cluster from the backend options in an incident spec.
 
 Keys of `timers_ms`:
     heartbeat: The heartbeat interval, in milliseconds or as a fraction of the election timeout ("T/3", "T*0.9").
     election: The minimum election timeout.
     spread: The maximum election timeout: "wide" is twice the minimum, as in the Raft paper; "narrow" is 10% above it.
-    lease: The shortest lease TTL that clients request. It is not a timer of the group.
+    lease: The shortest lease TTL that clients request. The Raft cluster does not use it; an etcd server must allow it.
 
-Times are milliseconds at scale 1. The scale multiplies all timers equally, including defaults.
+Times are in milliseconds. The run's time scale multiplies all timers equally, including the defaults.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ ELECTION_MS = "500"
 SPREADS = {"narrow": 1.1, "wide": 2.0}
 _TIMERS = ("heartbeat", "election", "spread", "lease")
 _NUMBER = re.compile(r"\d+(\.\d+)?\Z")
-_PART_OF_TIMEOUT = re.compile(r"T(?:/(\d+(?:\.\d+)?)|\*(\d+(?:\.\d+)?))\Z")
+_FRACTION_OF_TIMEOUT = re.compile(r"T(?:/(\d+(?:\.\d+)?)|\*(\d+(?:\.\d+)?))\Z")
 
 
 def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
@@ -39,13 +39,13 @@ def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
     for name in timers:
         if name not in _TIMERS:
             raise UsageError(f"timers_ms: unknown timer {name!r}{did_you_mean(name, _TIMERS)}")
-    election_ms = _number("election", timers.get("election", ELECTION_MS))
-    heartbeat_ms = _heartbeat_ms(timers.get("heartbeat", HEARTBEAT_MS), election_ms)
+    election_ms = _parse_ms("election", timers.get("election", ELECTION_MS))
+    heartbeat_ms = _parse_heartbeat_ms(timers.get("heartbeat", HEARTBEAT_MS), election_ms)
     lease_ms(options)
     spread = timers.get("spread", "wide")
     if spread not in SPREADS:
         raise UsageError(f"timers_ms.spread: expected {' or '.join(SPREADS)}, not {spread!r}")
-    policy = _policy_of_timers(heartbeat_ms * scale, election_ms * scale, SPREADS[spread])
+    policy = _build_timer_policy(heartbeat_ms * scale, election_ms * scale, SPREADS[spread])
     for field, value in options.get("policy", {}).items():
         if field not in setting_sections():
             raise UsageError(f"policy: unknown field {field!r}{did_you_mean(field, setting_sections())}")
@@ -56,10 +56,10 @@ def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
 def lease_ms(options: Mapping[str, Any]) -> float:
     """Return the unscaled `lease` timer, or 0 if it is not set. Raise `UsageError` if it is invalid."""
     lease = options.get("timers_ms", {}).get("lease")
-    return 0.0 if lease is None else _number("lease", lease)
+    return 0.0 if lease is None else _parse_ms("lease", lease)
 
 
-def _policy_of_timers(heartbeat_ms: float, election_ms: float, spread: float) -> Policy:
+def _build_timer_policy(heartbeat_ms: float, election_ms: float, spread: float) -> Policy:
     election_min_us = round(election_ms * MS)
     raft = msgspec.structs.replace(
         Policy().raft,
@@ -73,14 +73,14 @@ def _policy_of_timers(heartbeat_ms: float, election_ms: float, spread: float) ->
     return Policy(raft=raft, freeze_gap_us=max(Policy().freeze_gap_us, election_min_us))
 
 
-def _heartbeat_ms(text: str, election_ms: float) -> float:
-    part = _PART_OF_TIMEOUT.match(text)
-    if part is None or float(part[1] or part[2]) == 0:
-        return _number("heartbeat", text, "milliseconds, or a fraction of the timeout such as T/3")
-    return election_ms / float(part[1]) if part[1] else election_ms * float(part[2])
+def _parse_heartbeat_ms(text: str, election_ms: float) -> float:
+    fraction = _FRACTION_OF_TIMEOUT.match(text)
+    if fraction is None or float(fraction[1] or fraction[2]) == 0:
+        return _parse_ms("heartbeat", text, "milliseconds, or a fraction of the timeout such as T/3")
+    return election_ms / float(fraction[1]) if fraction[1] else election_ms * float(fraction[2])
 
 
-def _number(name: str, text: str, expected: str = "milliseconds") -> float:
+def _parse_ms(name: str, text: str, expected: str = "milliseconds") -> float:
     if not _NUMBER.match(text) or float(text) <= 0:
         raise UsageError(f"timers_ms.{name}: expected {expected}, not {text!r}")
     return float(text)

@@ -47,7 +47,7 @@ from cluster.workload.run_clock import now_us
 # The timeout of one read attempt, so that an isolated node cannot use up the time in which others could respond.
 ATTEMPT_MS = 500
 TIMEOUT_MS = 5_000
-_PAUSE_S = 0.02
+_RETRY_S = 0.02
 _DEFINITE_ERRORS = (COMPACTED, FUTURE, NO_LEASE, NO_SPACE)
 
 
@@ -74,9 +74,9 @@ class RaftKv:
         attempt_ms: float = ATTEMPT_MS,
         timeout_ms: float = TIMEOUT_MS,
     ) -> None:
-        members, secret = _members_and_secret(urls)
-        self._route = Router(name, members, tuple(members), secret, rng)
-        self._route.target = first or self._route.target
+        members, secret = _parse_node_urls(urls)
+        self._router = Router(name, members, tuple(members), secret, rng)
+        self._router.target = first or self._router.target
         self._attempt_us = round(attempt_ms * MS)
         self._timeout_us = round(timeout_ms * MS)
 
@@ -127,12 +127,13 @@ class RaftKv:
         return reply.body.lease
 
     async def keep_alive(self, lease: int) -> bool:
-        return await self._does_lease_exist(KeepAlive(lease))
+        return await self._request_on_lease(KeepAlive(lease))
 
     async def revoke(self, lease: int) -> bool:
-        return await self._does_lease_exist(Revoke(lease))
+        return await self._request_on_lease(Revoke(lease))
 
-    async def _does_lease_exist(self, operation: KeepAlive | Revoke) -> bool:
+    async def _request_on_lease(self, operation: KeepAlive | Revoke) -> bool:
+        """Send an operation on a lease, and return whether the lease existed."""
         try:
             await self._request(operation)
         except Refused as refused:
@@ -142,19 +143,22 @@ class RaftKv:
         return True
 
     async def close(self) -> None:
-        self._route.close()
+        self._router.close()
 
     # ---- requests -----------------------------------------------------------------------------------------------
 
     async def _request(self, operation: Operation) -> Reply:
+        """Send an operation until a node serves it. Raise `Refused` or `OutcomeUnknown` if none does."""
         if reason := validation_error(operation):
             raise Refused(reason)
         deadline_us = now_us() + self._timeout_us
         while True:
             # A write attempt gets all the remaining time: abandoning it early would only make its outcome unknown.
-            left_us = max(0, deadline_us - now_us())
+            remaining_us = max(0, deadline_us - now_us())
             is_read = isinstance(operation, READS)
-            reply, node = await self._route.request(operation, min(self._attempt_us, left_us) if is_read else left_us)
+            reply, node = await self._router.request(
+                operation, min(self._attempt_us, remaining_us) if is_read else remaining_us
+            )
             if reply.outcome == "ok":
                 return reply
             if reply.outcome == "unknown" and not is_read:
@@ -166,10 +170,10 @@ class RaftKv:
                     f"no node served the request within {self._timeout_us // MS} ms; "
                     f"last error from {node}: {reply.error}"
                 )
-            await asyncio.sleep(_PAUSE_S)
+            await asyncio.sleep(_RETRY_S)
 
 
-def _members_and_secret(urls: Iterable[str]) -> tuple[dict[str, int], bytes]:
+def _parse_node_urls(urls: Iterable[str]) -> tuple[dict[str, int], bytes]:
     members = {}
     secret = b""
     for url in urls:

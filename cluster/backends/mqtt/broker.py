@@ -50,39 +50,42 @@ class PersistentHandler(BrokerProtocolHandler):
         if app_message.direction == INCOMING or app_message.qos == _QOS_0:
             await super()._handle_message_flow(app_message)
             return
-        flights = self.session.inflight_out
-        number = app_message.packet_id
-        flights[number] = app_message
+        in_flight = self.session.inflight_out
+        packet_id = app_message.packet_id
+        in_flight[packet_id] = app_message
         if app_message.qos == _QOS_1:
             app_message.puback_packet = await self._send_and_await_ack(
-                self._puback_waiters, number, self._publish(app_message)
+                self._puback_waiters, packet_id, self._build_publish_packet(app_message)
             )
         else:
             if app_message.pubrec_packet is None:
                 app_message.pubrec_packet = await self._send_and_await_ack(
-                    self._pubrec_waiters, number, self._publish(app_message)
+                    self._pubrec_waiters, packet_id, self._build_publish_packet(app_message)
                 )
-            app_message.pubrel_packet = PubrelPacket.build(number)
+            app_message.pubrel_packet = PubrelPacket.build(packet_id)
             app_message.pubcomp_packet = await self._send_and_await_ack(
-                self._pubcomp_waiters, number, app_message.pubrel_packet
+                self._pubcomp_waiters, packet_id, app_message.pubrel_packet
             )
-        flights.pop(number, None)
+        in_flight.pop(packet_id, None)
 
-    def _publish(self, app_message: Any) -> Any:
+    def _build_publish_packet(self, app_message: Any) -> Any:
         app_message.publish_packet = app_message.build_publish_packet(dup=app_message.publish_packet is not None)
         return app_message.publish_packet
 
-    async def _send_and_await_ack(self, waiters: dict[int, Any], number: int, packet: Any) -> Any:
-        waiters[number] = asyncio.get_running_loop().create_future()
+    async def _send_and_await_ack(self, waiters: dict[int, Any], packet_id: int, packet: Any) -> Any:
+        waiters[packet_id] = asyncio.get_running_loop().create_future()
         try:
             await self._send_packet(packet)
-            return await waiters[number]
+            return await waiters[packet_id]
         finally:
-            waiters.pop(number, None)
+            waiters.pop(packet_id, None)
 
     async def _retry_deliveries(self) -> None:
-        waited_for = {*self._puback_waiters, *self._pubrec_waiters, *self._pubcomp_waiters}
-        outgoing = [message for number, message in self.session.inflight_out.items() if number not in waited_for]
+        """Resume the message flows that were in flight when the previous connection closed."""
+        awaiting_ack = {*self._puback_waiters, *self._pubrec_waiters, *self._pubcomp_waiters}
+        outgoing = [
+            message for packet_id, message in self.session.inflight_out.items() if packet_id not in awaiting_ack
+        ]
         incoming = list(self.session.inflight_in.values())
         for message in (*incoming, *outgoing):
             self.tasks.create_task(_deliver(self._handle_message_flow(message)))

@@ -2,7 +2,7 @@
 
 Invariants:
 - `publish` returns after the full acknowledgement flow of its QoS level. QoS 0 has none.
-- With `acks_itself` (aiomqtt's default), a message is acknowledged on receipt, before the application sees it.
+- With `auto_ack` (aiomqtt's default), a message is acknowledged on receipt, before the application sees it.
   Otherwise the broker keeps it for the session until `ack` is called, even if this process dies.
 - A lost connection raises an error. The client never reconnects automatically.
 """
@@ -28,7 +28,7 @@ TOPIC_PREFIX = "faultline:"
 
 
 class Message(msgspec.Struct, frozen=True):
-    """A received message. `number` is its packet identifier in the session, which a redelivery keeps."""
+    """A received message. `packet_id` identifies it within the session, and stays the same in a redelivery."""
 
     topic: str
     payload: bytes
@@ -85,7 +85,7 @@ class MqttClient:
         return Message(message.topic.value, message.payload, message.qos, message.mid)
 
     def ack(self, message: Message) -> None:
-        """Acknowledge a processed message. Has no effect with `acks_itself`."""
+        """Acknowledge a processed message. Has no effect with `auto_ack`."""
         self._client._client.ack(message.number, message.qos)
 
 

@@ -26,7 +26,7 @@ PORTS_EACH = 1
 USER = "faultline"
 _ENTRY = "cluster.backends.mqtt.embedded:serve"
 _RETRY_S = 0.02
-_ACCEPTED = b"\x20\x02\x00\x00"
+_CONNACK_ACCEPTED = b"\x20\x02\x00\x00"
 
 
 class Server(msgspec.Struct, frozen=True):
@@ -56,6 +56,7 @@ class AmqttGroup(Group):
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> AmqttGroup:
+    """Create the group, with a new password for each broker."""
     return AmqttGroup(
         {
             name: Server(port, secrets.token_hex(16), spec.clock)
@@ -84,7 +85,7 @@ async def wait_for_broker(server: Server) -> None:
             continue
         try:
             writer.write(_build_connect_packet(server))
-            if await reader.readexactly(len(_ACCEPTED)) == _ACCEPTED:
+            if await reader.readexactly(len(_CONNACK_ACCEPTED)) == _CONNACK_ACCEPTED:
                 writer.write(b"\xe0\x00")  # DISCONNECT
                 return
         except (asyncio.IncompleteReadError, ConnectionError):

@@ -58,10 +58,12 @@ def prepare(spec: GroupSpec, trace: Trace) -> MosquittoGroup:
 
 
 def find() -> str | None:
+    """Return the path of the mosquitto program, or None if it is not installed."""
     return shutil.which("mosquitto", path=os.pathsep.join((os.environ.get("PATH", ""), *_PATHS)))
 
 
 def _configure(folder: Path, server: Server) -> Path:
+    """Write a broker's configuration and password file to `folder`, and return the configuration's path."""
     folder.mkdir(mode=0o700)
     passwords = folder / "passwords"
     config = folder / "mosquitto.conf"

@@ -37,7 +37,7 @@ _RETRY_S = 0.02
 
 
 class Server(msgspec.Struct, frozen=True):
-    """The launch parameters of one server. `argv[0]` is absolute. `primary` is a replica's primary URL, or else ""."""
+    """The launch parameters of one server. `primary` is the URL of the server that it replicates, or "" if none."""
 
     argv: tuple[str, ...]
     url: str
@@ -144,8 +144,8 @@ def serve(payload: bytes) -> None:
     """Exec the server in this forked process. The parent-death signal survives the exec."""
     server = msgspec.msgpack.decode(payload, type=Server)
     primary = urlsplit(server.primary)
-    follow = ("--replicaof", str(primary.hostname), str(primary.port)) if server.primary else ()
-    exec_server((*server.argv, *follow))
+    replica_args = ("--replicaof", str(primary.hostname), str(primary.port)) if server.primary else ()
+    exec_server((*server.argv, *replica_args))
 
 
 async def _eval(server: Server, script: str, *args: Any) -> Any:

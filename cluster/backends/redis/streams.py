@@ -17,7 +17,7 @@ from cluster.backends.redis.client import CONNECT_TIMEOUT_S
 from cluster.core.errors import EnvironmentFailed
 
 STREAM_TTL_S = 3_600
-BATCH = 10
+BATCH_SIZE = 10
 _FIELD = b"body"
 
 Entry = tuple[str, str, bytes]  # stream, id, body
@@ -28,7 +28,7 @@ class StreamClient:
 
     def __init__(self, url: str) -> None:
         self._redis = Redis.from_url(url, socket_timeout=None, socket_connect_timeout=CONNECT_TIMEOUT_S, retry=None)
-        self._channels: Any = None
+        self._pubsub: Any = None
         self._received_messages: deque[tuple[str, bytes]] = deque()
 
     async def ping(self) -> None:
@@ -39,8 +39,8 @@ class StreamClient:
             raise EnvironmentFailed(f"cannot reach the Redis server: {error}") from error
 
     async def close(self) -> None:
-        if self._channels is not None:
-            await self._channels.aclose()
+        if self._pubsub is not None:
+            await self._pubsub.aclose()
         await self._redis.aclose()
 
     # ---- streams ------------------------------------------------------------------------------------------------
@@ -66,7 +66,7 @@ class StreamClient:
         """
         found: list[Entry] = []
         start = "-"
-        while pending := await self._redis.xpending_range(stream, group, min=start, max="+", count=BATCH):
+        while pending := await self._redis.xpending_range(stream, group, min=start, max="+", count=BATCH_SIZE):
             ids: list[Any] = [_text(item["message_id"]) for item in pending]
             entries: Any = await self._redis.xclaim(stream, group, consumer, 0, ids)
             found += [(stream, _text(entry), fields[_FIELD]) for entry, fields in entries]
@@ -75,9 +75,11 @@ class StreamClient:
         return found
 
     async def read(self, streams: tuple[str, ...], group: str, consumer: str, *, acknowledged: bool) -> list[Entry]:
-        """Wait for new entries (XREADGROUP). With `acknowledged` (NOACK), delivery counts as acknowledgement."""
-        wanted: dict[Any, Any] = dict.fromkeys(streams, ">")
-        response = await self._redis.xreadgroup(group, consumer, wanted, count=BATCH, block=0, noack=acknowledged)
+        """Wait for new entries (XREADGROUP). With `auto_ack` (NOACK), delivery counts as acknowledgement."""
+        positions: dict[Any, Any] = dict.fromkeys(streams, ">")
+        response = await self._redis.xreadgroup(
+            group, consumer, positions, count=BATCH_SIZE, block=0, noack=acknowledged
+        )
         return [
             (_text(stream), _text(entry), fields[_FIELD])
             for stream, entries in _pairs(response)
@@ -95,9 +97,9 @@ class StreamClient:
 
     async def subscribe(self, channel: str) -> None:
         """Subscribe to a channel, and wait for the server to confirm."""
-        if self._channels is None:
-            self._channels = self._redis.pubsub()
-        await self._channels.subscribe(channel)
+        if self._pubsub is None:
+            self._pubsub = self._redis.pubsub()
+        await self._pubsub.subscribe(channel)
         while (await self._next_pubsub_message())["type"] != "subscribe":
             pass
 
@@ -109,7 +111,7 @@ class StreamClient:
 
     async def _next_pubsub_message(self) -> dict[str, Any]:
         """Return the next pub/sub event. Buffer messages, because they can arrive before a subscribe confirmation."""
-        while (event := await self._channels.get_message(timeout=None)) is None:
+        while (event := await self._pubsub.get_message(timeout=None)) is None:
             pass
         if event["type"] == "message":
             self._received_messages.append((_text(event["channel"]), event["data"]))

@@ -1,6 +1,7 @@
 """The ring store client, with URLs of the form `store://:SECRET@127.0.0.1:PORT/PROCESS`.
 
-Requests are never retried. Without a response, a sent write has the outcome "unknown", and a read has "fail".
+Requests are never retried. If no response arrives, the outcome is "unknown" for a write that was sent, and "fail"
+for any other request.
 """
 
 from __future__ import annotations
@@ -29,9 +30,9 @@ class StoreClient:
 
     def __init__(self, urls: Iterable[str], name: str) -> None:
         self._name = name
-        self._node_addresses = dict(map(_node_address, urls))
+        self._node_addresses = dict(map(_parse_node_url, urls))
         self._connections: dict[str, _Connection] = {}
-        self._id = 0
+        self._last_request_id = 0
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -42,9 +43,9 @@ class StoreClient:
         sent = False
         try:
             async with asyncio.timeout(timeout_us / 1e6):
-                connection = await self._accepted_connection(node)
-                self._id += 1
-                response = connection.send(self._id, request)
+                connection = await self._connect(node)
+                self._last_request_id += 1
+                response = connection.send(self._last_request_id, request)
                 sent = True
                 return await response
         except TimeoutError:
@@ -59,19 +60,20 @@ class StoreClient:
         for connection in self._connections.values():
             connection.close()
 
-    async def _accepted_connection(self, node: str) -> _Connection:
-        known = self._connections.get(node)
-        if known is None or known.closed:
+    async def _connect(self, node: str) -> _Connection:
+        """Return an authenticated connection to `node`, connecting first if necessary."""
+        connection = self._connections.get(node)
+        if connection is None or connection.closed:
             port, secret = self._node_addresses[node]
-            known = self._connections[node] = _Connection(self._name, secret)
-            fresh = known
+            connection = self._connections[node] = _Connection(self._name, secret)
+            new_connection = connection
             try:
-                await asyncio.get_running_loop().create_connection(lambda: fresh, HOST, port)
+                await asyncio.get_running_loop().create_connection(lambda: new_connection, HOST, port)
             except (OSError, asyncio.CancelledError):
-                fresh.connection_lost(None)  # the next request reconnects
+                new_connection.connection_lost(None)  # the next request reconnects
                 raise
-        await asyncio.shield(known.accepted)
-        return known
+        await asyncio.shield(connection.accepted)
+        return connection
 
 
 class _Connection(asyncio.Protocol):
@@ -131,7 +133,7 @@ class _Connection(asyncio.Protocol):
             self.accepted.set_result(None)
 
 
-def _node_address(url: str) -> tuple[str, tuple[int, bytes]]:
+def _parse_node_url(url: str) -> tuple[str, tuple[int, bytes]]:
     parts = urlsplit(url)
     if parts.scheme != "store" or parts.port is None or parts.password is None:
         raise UsageError(f"invalid store node address {url!r}: expected store://:SECRET@{HOST}:PORT/PROCESS")

@@ -1,4 +1,4 @@
-"""The runner's side of the ring store backend: processes `db1`, `db2`, … that inject link faults themselves.
+"""Manages the nodes of a ring store (`db1`, `db2`, …) for the incident runner. The nodes inject link faults themselves.
 
 Node IDs equal process names, so that logs match the UI.
 
@@ -19,7 +19,7 @@ import msgspec
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.backends.ringstore.client import StoreClient, format_node_url
 from cluster.backends.ringstore.layout import build_layout, nodes_in_rack
-from cluster.backends.ringstore.policy import build_policy, data_centres
+from cluster.backends.ringstore.policy import build_policy, data_centers
 from cluster.backends.ringstore.protocol import (
     EXIT_NO_SEEDS,
     FROM_NODE,
@@ -48,11 +48,11 @@ CHECK = ""
 PORTS_EACH = 1
 
 _ENTRY = "cluster.backends.ringstore.process:run"
-_CONFIRMED_WITHIN_S = 5.0
-_PROBE_US = 1_000 * MS
-# The TTL of the seed's registry entry. It is shorter than a node's search for a live seed, so a starting node outlasts
-# the entry of a dead one.
-_ENTRY_MS = 2_000
+_CONFIRM_TIMEOUT_S = 5.0
+_PROBE_TIMEOUT_US = 1_000 * MS
+# The TTL of the seed's registry entry. A starting node searches for a seed for longer than this, so the entry of a dead
+# seed expires before the node gives up.
+_REGISTRY_TTL_MS = 2_000
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> StoreGroup:
@@ -72,13 +72,13 @@ class StoreGroup(Group):
         self._policy = policy
         self._secret = secrets.token_bytes(32)
         self._ports = dict(zip(spec.names, spec.ports, strict=True))
-        self._layout = build_layout(spec.names, data_centres(spec.options), spec.options.get("policy", {}))
+        self._layout = build_layout(spec.names, data_centers(spec.options), spec.options.get("policy", {}))
         self._registry = None
         if self._layout.seeds == ():
             self._registry = Registry(
-                spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_ENTRY_MS * spec.scale)
+                spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_REGISTRY_TTL_MS * spec.scale)
             )
-        self._starts = dict.fromkeys(spec.names, 0)
+        self._start_counts = dict.fromkeys(spec.names, 0)
         # Nodes that exited for lack of seeds. Their restart is not delayed by the configured restart order.
         self._exited_voluntarily: set[NodeId] = set()
         self._plan = FaultPlan()
@@ -106,23 +106,23 @@ class StoreGroup(Group):
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
         """Return the request to start a node. The first start bootstraps from the full ring, and needs no seeds."""
         layout = self._layout
-        self._starts[name] += 1
-        is_restart = self._starts[name] > 1
-        is_delayed = is_restart and name in layout.later and name not in self._exited_voluntarily
+        self._start_counts[name] += 1
+        is_restart = self._start_counts[name] > 1
+        is_delayed = is_restart and name in layout.delayed_nodes and name not in self._exited_voluntarily
         spec = StoreSpec(
             node=name,
-            life=self._starts[name],
+            incarnation=self._start_counts[name],
             ports=self._ports,
             ring=layout.ring,
             policy=self._policy,
             secret=self._secret,
-            file=str(self._spec.folder / f"{name}.db"),
-            control=str(self._spec.folder / "control.sock"),
+            db_path=str(self._spec.folder / f"{name}.db"),
+            control_path=str(self._spec.folder / "control.sock"),
             seed=self._spec.seed,
             plan=self._plan,
             seeds=layout.seeds if is_restart else None,
             registry=self._registry,
-            wait_us=round(SECOND * self._spec.scale) if is_delayed else 0,
+            start_delay_us=round(SECOND * self._spec.scale) if is_delayed else 0,
             clock=self._spec.clock,
         )
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
@@ -132,9 +132,9 @@ class StoreGroup(Group):
         while name not in self._plan_versions:
             await self._state_changed.wait()
         client = StoreClient(self.urls, f"wait.{name}")
-        probe = Read("", ALL if self._starts[name] == 1 else ONE)
+        probe = Read("", ALL if self._start_counts[name] == 1 else ONE)
         try:
-            while (await client.request(name, probe, _PROBE_US)).outcome != "ok":
+            while (await client.request(name, probe, _PROBE_TIMEOUT_US)).outcome != "ok":
                 pass  # no backoff: the node responds only when it has a result or times out
         finally:
             client.close()
@@ -171,12 +171,14 @@ class StoreGroup(Group):
         for connection in self._node_by_connection:
             connection.send(TO_NODE, SetPlan(plan))
         try:
-            async with asyncio.timeout(_CONFIRMED_WITHIN_S):
+            async with asyncio.timeout(_CONFIRM_TIMEOUT_S):
                 while self._nodes_without_plan():
                     await self._state_changed.wait()
         except TimeoutError:
-            late = ", ".join(self._nodes_without_plan())
-            raise EnvironmentFailed(f"{late} did not apply a network fault within {_CONFIRMED_WITHIN_S:g} s") from None
+            unconfirmed = ", ".join(self._nodes_without_plan())
+            raise EnvironmentFailed(
+                f"{unconfirmed} did not apply a network fault within {_CONFIRM_TIMEOUT_S:g} s"
+            ) from None
 
     def _nodes_without_plan(self) -> list[str]:
         """Return the running nodes that have not confirmed the latest fault plan."""

@@ -1,5 +1,6 @@
 """Computes the topology of a ring store: data centers, racks, tokens, seeds and restart order.
 
+A token is a node's position on the hash ring, and a seed is a node that a restarted node must reach before it serves.
 Tokens are evenly spaced and alternate between data centers and racks, so that each node owns a similar share.
 """
 
@@ -21,12 +22,12 @@ class Layout(msgspec.Struct, frozen=True):
 
     Attributes:
         seeds: The seed nodes. None means that nodes rely on the ring they know; () means that a registry names them.
-        later: The nodes whose restart is delayed, according to the policy field `order`.
+        delayed_nodes: The nodes whose restart is delayed, according to the policy field `order`.
     """
 
     ring: dict[NodeId, Member]
     seeds: tuple[NodeId, ...] | None
-    later: frozenset[NodeId]
+    delayed_nodes: frozenset[NodeId]
 
 
 def build_layout(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Mapping[str, str]) -> Layout:
@@ -41,24 +42,25 @@ def build_layout(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields:
         dc, position = divmod(i, per_dc)
         rack = dc * racks + position // per_rack + 1
         ring[node] = Member(1, MemberStatus.NORMAL, dcs[dc], f"r{rack}", tokens[node])
-    seeds = _seeds(ring, policy_fields.get("seeds", "none"))
-    later = _started_last(nodes, seeds, policy_fields.get("order", "together")) if seeds else ()
-    return Layout(ring, seeds, frozenset(later))
+    seeds = _select_seeds(ring, policy_fields.get("seeds", "none"))
+    delayed = _delayed_nodes(nodes, seeds, policy_fields.get("order", "together")) if seeds else ()
+    return Layout(ring, seeds, frozenset(delayed))
 
 
 def nodes_in_rack(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
     return tuple(node for node, member in ring.items() if member.rack == rack)
 
 
-def _started_last(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], order: str) -> tuple[NodeId, ...]:
+def _delayed_nodes(nodes: tuple[NodeId, ...], seeds: tuple[NodeId, ...], order: str) -> tuple[NodeId, ...]:
     others = tuple(node for node in nodes if node not in seeds)
     return {"together": (), "seeds_last": seeds, "seeds_first": others}[order]
 
 
-def _seeds(ring: Mapping[NodeId, Member], which: str) -> tuple[NodeId, ...] | None:
-    if which in (NONE, REGISTRY):
-        return None if which == NONE else ()
+def _select_seeds(ring: Mapping[NodeId, Member], choice: str) -> tuple[NodeId, ...] | None:
+    """Select the seeds for the policy field `seeds`. See `Layout.seeds` for the meaning of None and ()."""
+    if choice in (NONE, REGISTRY):
+        return None if choice == NONE else ()
     first: dict[str, NodeId] = {}
     for node, member in ring.items():
         first.setdefault(member.rack, node)
-    return tuple(first.values())[: 1 if which == "one" else None]
+    return tuple(first.values())[: 1 if choice == "one" else None]

@@ -2,7 +2,7 @@
 
 Invariants:
 - Each step handles, in order: a detected freeze, connection input, one datagram, timers, and the remaining datagrams.
-  After a freeze, earlier client requests are thus handled before gossip about how peers reacted to the silence.
+  After a freeze, waiting client requests are therefore handled before any gossip that reports this node as down.
 - Effects are performed in order. A step's disk writes are committed together at its end.
 """
 
@@ -59,14 +59,14 @@ class LiveNode:
         self._spec = spec
         self._send_to_runner = send_to_runner
         self._on_fatal_error = on_fatal_error
-        self._file = RowFile(spec.file)
+        self._file = RowFile(spec.db_path)
         ring = {**spec.ring, **self._file.ring()}
         self._node = RingStoreNode(
-            spec.node, ring, spec.policy, rng, spec.life, self._file.rows(), self._file.hints(), spec.seeds
+            spec.node, ring, spec.policy, rng, spec.incarnation, self._file.rows(), self._file.hints(), spec.seeds
         )
         self._shim = FaultShim(spec.node, rng)
         warnings = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
-        identity = Identity(spec.node, spec.life, spec.ports, spec.secret)
+        identity = Identity(spec.node, spec.incarnation, spec.ports, spec.secret)
         self._transport = Transport(identity, self._shim, self, self._open_client, warnings, rng, PEER)
         self._pause_detector = PauseDetector(spec.policy.freeze_gap_us, now_us())
         self._waiting_inputs: deque[RingStoreNodeInput] = deque()
@@ -80,7 +80,7 @@ class LiveNode:
         self.gave_up: asyncio.Future[tuple[NodeId, ...]] = asyncio.get_running_loop().create_future()
 
     async def serve(self, tasks: asyncio.TaskGroup, plan: FaultPlan) -> None:
-        """Listen, dial the peers and start running. Raise `PortUnavailable` if the port is in use."""
+        """Listen, connect to the peers and start running. Raise `PortUnavailable` if the port is in use."""
         self._shim.apply(plan, now_us())  # messages can arrive before `listen` returns
         await self._transport.listen()
         self._transport.dial(tasks, (peer for peer in self._spec.ports if peer != self._spec.node))
@@ -112,11 +112,13 @@ class LiveNode:
         self.wake()
 
     def gossip(self, sender: NodeId, message: GossipMessage) -> None:
+        """Queue a gossip datagram, or drop it if the inbox is full."""
         if len(self._datagrams) < INBOX_MAX:
             self._datagrams.append(FromGossip(sender, message))
             self.wake()
 
     def on_request(self, session: ClientSession, id: int, request: Any) -> None:
+        """Queue a client's request, and remember where to send the response."""
         self._token += 1
         self._clients[self._token] = session, id
         self._waiting_inputs.append(RequestReceived(self._token, request))
@@ -188,7 +190,7 @@ class LiveNode:
             case SendReply(token=token, reply=reply):
                 session, id = self._clients.pop(token, (None, 0))
                 if session is not None:
-                    session.answer(ClientReply(id, reply))
+                    session.send_reply(ClientReply(id, reply))
             case Trace(event=event, fields=fields):
                 self._trace(event, **fields)
             case GaveUp(seeds=seeds):
@@ -203,11 +205,11 @@ class LiveNode:
         if self._timer is not None:
             self._timer.cancel()
         now = now_us()
-        held = self._shim.due_us()
+        delayed_due_us = self._shim.due_us()
         due = min(
             self._node.deadline(),
             now + self._pause_detector.interval_us,
-            now + self._pause_detector.interval_us if held is None else held,
+            now + self._pause_detector.interval_us if delayed_due_us is None else delayed_due_us,
         )
         self._timer = asyncio.get_running_loop().call_later(max(0, due - now) / 1e6, self.wake)
 
@@ -220,10 +222,11 @@ class ClientSession:
         self._transport = transport
 
     def bodies(self, bodies: list[bytes]) -> None:
+        """Decode received frame bodies and pass the requests to the node."""
         for message in REQUEST.decode_bodies(bodies):
             self._node.on_request(self, message.id, message.request)
 
-    def answer(self, reply: ClientReply) -> None:
+    def send_reply(self, reply: ClientReply) -> None:
         if not self._transport.is_closing():
             self._transport.write(REPLY.encode(reply))
 
@@ -235,4 +238,5 @@ class ClientSession:
             self._transport.resume_reading()
 
     def lost(self) -> None:
+        """Handle the loss of the connection."""
         self._node.drop_client(self)

@@ -1,4 +1,4 @@
-"""Builds the node policy of a ring store from the backend options in an incident spec.
+"""Builds the `Policy` (protocol settings) of a ring store from the backend options in an incident spec.
 
 Keys of `policy`, besides the boolean fields of `RingstorePolicy` ("on" or "off"):
     factor: The replication factor: "3", or "eu:3 us:3" per data center.
@@ -8,20 +8,20 @@ Keys of `policy`, besides the boolean fields of `RingstorePolicy` ("on" or "off"
     on_suspect: "mark_down", or "decommission" to remove a convicted node from the ring.
     detector: "timeout", "phi_exponential", "phi_normal" or "akka".
     phi: The conviction threshold of the φ detector.
-    local_pause: Whether a node convicts no peers for a while after its own freeze.
+    local_pause: Whether a node convicts no peers for a while after it was paused itself.
     racks: Racks per data center. By default each node has its own.
     tokens: Tokens per node.
     seeds: The nodes that a restarted node must reach before serving: "none", "one", "each_rack", or "registry" to look
         them up in the backend that the spec names as `registry`.
     on_no_seed: "exit" or "wait".
-    order: The runbook's restart order: "together", "seeds_first" or "seeds_last". The phases are one second apart.
+    order: The order in which nodes restart: "together", "seeds_first" or "seeds_last". The phases are one second apart.
 
 Keys of `timers_ms`: `write_timeout`, `read_timeout`, `hint_every`, `hint_window`, `gossip`, and:
     repair_every: The anti-entropy interval, or "off".
     ring_delay: How long a node searches for seeds.
     suspect: The silence after which a peer is convicted. Without it, the φ detector decides.
 
-The scale multiplies all timers equally, including defaults.
+The run's time scale multiplies all timers equally, including the defaults.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _LAYOUT_CHOICES: Final = {
     "seeds": ("none", "one", "each_rack", "registry"),
     "order": ("together", "seeds_first", "seeds_last"),
 }
-_SWITCHES: Final = tuple(
+_BOOLEAN_FIELDS: Final = tuple(
     name for name, value in msgspec.structs.asdict(RingstorePolicy()).items() if isinstance(value, bool)
 )
 _TIMERS: Final = (
@@ -68,7 +68,7 @@ _FIELDS: Final = (
     "on_no_seed",
     *_LAYOUT_CHOICES,
     *_CHOICES,
-    *_SWITCHES,
+    *_BOOLEAN_FIELDS,
 )
 _FACTOR: Final = re.compile(r"(?:([a-z][a-z0-9]*):)?([1-9])\Z")
 _TIMER_MAX_US: Final = 86_400 * SECOND
@@ -87,7 +87,7 @@ def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
         for name in given:
             if name not in known:
                 raise UsageError(f"{part}: unknown field {name!r}{did_you_mean(name, known)}")
-    times_us = {name: _time_us(name, value) for name, value in timers.items()}
+    times_us = {name: _parse_time_us(name, value) for name, value in timers.items()}
     gossip = GossipPolicy(interval_us=times_us.pop("gossip", GossipPolicy().interval_us))
     detect = _detect_policy(fields, times_us.pop("suspect", 0))
     store: dict[str, Any] = {**_store_settings(fields), **{f"{name}_us": time_us for name, time_us in times_us.items()}}
@@ -106,22 +106,20 @@ def _store_settings(fields: Mapping[str, str]) -> dict[str, Any]:
     for name, value in fields.items():
         if name == "on_suspect":
             store["removal_on_suspicion"] = (
-                _checked_choice("policy.on_suspect", value, ("mark_down", "decommission")) == "decommission"
+                _check_choice("policy.on_suspect", value, ("mark_down", "decommission")) == "decommission"
             )
         elif name == "on_no_seed":
-            store[name] = _checked_choice("policy.on_no_seed", value, ("exit", "wait"))
+            store[name] = _check_choice("policy.on_no_seed", value, ("exit", "wait"))
         elif name in _LAYOUT_CHOICES:
-            _checked_choice(f"policy.{name}", value, _LAYOUT_CHOICES[name])  # validated here, used by the layout
+            _check_choice(f"policy.{name}", value, _LAYOUT_CHOICES[name])  # validated here, used by the layout
         elif name in _CHOICES:
             # Accept "on" for the first choice, so that an on/off setting can control this field.
-            store[name] = _checked_choice(
-                f"policy.{name}", _CHOICES[name][0] if value == "on" else value, _CHOICES[name]
-            )
-        elif name in _SWITCHES:
-            store[name] = _checked_choice(f"policy.{name}", value, ("off", "on")) == "on"
-    factors = _factors(fields.get("factor", "3"))
-    if _checked_choice("policy.placement", fields.get("placement", "topology"), ("topology", "simple")) == "simple":
-        factors = (("", max(copies for _, copies in factors)),)
+            store[name] = _check_choice(f"policy.{name}", _CHOICES[name][0] if value == "on" else value, _CHOICES[name])
+        elif name in _BOOLEAN_FIELDS:
+            store[name] = _check_choice(f"policy.{name}", value, ("off", "on")) == "on"
+    factors = _parse_factors(fields.get("factor", "3"))
+    if _check_choice("policy.placement", fields.get("placement", "topology"), ("topology", "simple")) == "simple":
+        factors = (("", max(replicas for _, replicas in factors)),)
     return {**store, "factors": factors}
 
 
@@ -129,9 +127,9 @@ def _detect_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolic
     """Build the failure detector policy. The detector defaults to "timeout" if `suspect_us` is set, or else "akka"."""
     defaults = DetectPolicy()
     detector = fields.get("detector", "timeout" if suspect_us else "akka")
-    decider = _DETECTORS[_checked_choice("policy.detector", detector, tuple(_DETECTORS))]
-    threshold = float(_checked_choice("policy.phi", fields.get("phi", "8"), ("5", "8", "12")))
-    local_pause = _checked_choice("policy.local_pause", fields.get("local_pause", "on"), ("off", "on"))
+    decider = _DETECTORS[_check_choice("policy.detector", detector, tuple(_DETECTORS))]
+    threshold = float(_check_choice("policy.phi", fields.get("phi", "8"), ("5", "8", "12")))
+    local_pause = _check_choice("policy.local_pause", fields.get("local_pause", "on"), ("off", "on"))
     return DetectPolicy(
         decider=decider,
         threshold=threshold,
@@ -140,9 +138,9 @@ def _detect_policy(fields: Mapping[str, str], suspect_us: Micros) -> DetectPolic
     )
 
 
-def data_centres(options: Mapping[str, Any]) -> tuple[str, ...]:
+def data_centers(options: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the data centers named in `policy.factor`, in order, or ("dc1",) if it names none."""
-    factors = _factors(options.get("policy", {}).get("factor", "3"))
+    factors = _parse_factors(options.get("policy", {}).get("factor", "3"))
     return tuple(dc or "dc1" for dc, _ in factors)
 
 
@@ -155,7 +153,7 @@ def _with_scaled_times(policy: Any, scale: float) -> Any:
     return msgspec.structs.replace(policy, **times)
 
 
-def _factors(text: str) -> tuple[tuple[str, int], ...]:
+def _parse_factors(text: str) -> tuple[tuple[str, int], ...]:
     found = [_FACTOR.match(part) for part in text.split()]
     if not found or None in found:
         raise UsageError(f"policy.factor: expected a replication factor such as 3 or eu:3 us:3, not {text!r}")
@@ -169,23 +167,23 @@ def _factors(text: str) -> tuple[tuple[str, int], ...]:
 def _check_node_count(factors: tuple[tuple[str, int], ...], nodes: int) -> None:
     """Raise `UsageError` if a data center has fewer nodes than replicas. Nodes are assigned as in the layout."""
     per_dc = -(-nodes // len(factors))
-    for number, (dc, copies) in enumerate(factors):
+    for number, (dc, replicas) in enumerate(factors):
         available = max(0, min(per_dc, nodes - number * per_dc))
-        if copies > available:
+        if replicas > available:
             where = f"data center {dc} has {available}" if dc else f"there are {available}"
             raise UsageError(
-                f"policy.factor: {copies} replicas need {copies} nodes, but {where}: "
+                f"policy.factor: {replicas} replicas need {replicas} nodes, but {where}: "
                 "lower the factor, or raise the backend's node count"
             )
 
 
-def _checked_choice(name: str, value: str, among: tuple[str, ...]) -> str:
-    if value not in among:
-        raise UsageError(f"{name}: expected {', '.join(among)}, not {value!r}")
+def _check_choice(name: str, value: str, choices: tuple[str, ...]) -> str:
+    if value not in choices:
+        raise UsageError(f"{name}: expected {', '.join(choices)}, not {value!r}")
     return value
 
 
-def _time_us(name: str, text: str) -> Micros:
+def _parse_time_us(name: str, text: str) -> Micros:
     if name == "repair_every" and text == "off":
         return 0
     try:

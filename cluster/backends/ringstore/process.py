@@ -34,6 +34,7 @@ from cluster.workload.run_clock import loop_with_lab_clock, now_us
 
 
 def run(payload: bytes) -> None:
+    """Run a node until it exits. `payload` is a MessagePack-encoded `StoreSpec`."""
     spec = msgspec.msgpack.decode(payload, type=StoreSpec)
     with asyncio.Runner(loop_factory=loop_with_lab_clock(spec.clock, loop_factory())) as runner:
         runner.run(_run_node(spec))
@@ -53,20 +54,22 @@ async def _run_node(spec: StoreSpec) -> None:
             node.update_policy(message.policy)
 
     control = CallbackConnection(TO_NODE, on_message, lambda connection: os._exit(0))
-    await asyncio.get_running_loop().create_unix_connection(lambda: control, spec.control)
+    await asyncio.get_running_loop().create_unix_connection(lambda: control, spec.control_path)
 
     def send_to_runner(message: PlanApplied | Traced) -> None:
         control.send(FROM_NODE, message)
 
-    rng = random.Random(f"{spec.seed}/{spec.node}/{spec.life}")  # reproducible; not used for secrets
-    if spec.wait_us:
-        send_to_runner(Traced(spec.node, now_us(), "held_back", {"ms": spec.wait_us // 1_000}))
-        await asyncio.sleep(spec.wait_us / 1e6)
+    rng = random.Random(f"{spec.seed}/{spec.node}/{spec.incarnation}")  # reproducible; not used for secrets
+    if spec.start_delay_us:
+        send_to_runner(Traced(spec.node, now_us(), "held_back", {"ms": spec.start_delay_us // 1_000}))
+        await asyncio.sleep(spec.start_delay_us / 1e6)
     async with asyncio.TaskGroup() as tasks:
         node = LiveNode(spec, rng, send_to_runner, _crash_with_error)
         await node.serve(tasks, plan)
         if spec.registry is not None:
-            tasks.create_task(follow_seed_registry(spec.registry, spec.node, spec.life, rng, node.on_seed_discovered))
+            tasks.create_task(
+                follow_seed_registry(spec.registry, spec.node, spec.incarnation, rng, node.on_seed_discovered)
+            )
         seeds = await node.gave_up
         print(f"Unable to gossip with any seeds: [{', '.join(seeds)}]", file=sys.stderr)  # noqa: T201 - the node's log
         raise SystemExit(EXIT_NO_SEEDS)

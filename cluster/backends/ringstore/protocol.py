@@ -22,32 +22,32 @@ class Registry(msgspec.Struct, frozen=True):
 
     urls: tuple[str, ...]
     prefix: str
-    entry_ms: int
+    ttl_ms: int
 
 
 class StoreSpec(msgspec.Struct, frozen=True):
     """The launch parameters of a node's process.
 
     Attributes:
-        life: The incarnation number, which increases with every start.
+        incarnation: The incarnation number, which increases with every start.
         ports: The port of every node, on 127.0.0.1.
         seeds: The nodes to reach before serving. () means that `registry` names them; None means no seeds are needed.
-        wait_us: The delay between the start of the process and the start of the node.
+        start_delay_us: The delay between the start of the process and the start of the node.
     """
 
     node: NodeId
-    life: int
+    incarnation: int
     ports: dict[NodeId, int]
     ring: dict[NodeId, Member]
     policy: Policy
     secret: bytes
-    file: str  # the path of its SQLite database
-    control: str  # the path of the runner's control socket
+    db_path: str  # the path of its SQLite database
+    control_path: str  # the path of the runner's control socket
     seed: int
     plan: FaultPlan = FaultPlan()
     seeds: tuple[NodeId, ...] | None = None
     registry: Registry | None = None
-    wait_us: Micros = 0
+    start_delay_us: Micros = 0
     clock: str = ""  # see `GroupSpec.clock`
 
 
@@ -75,6 +75,8 @@ class PlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
 
 
 class Traced(msgspec.Struct, frozen=True, array_like=True, tag="trace"):
+    """An event that a node reports to the runner, which writes it to the node's trace file."""
+
     node: NodeId
     at_us: Micros
     event: str
@@ -82,6 +84,8 @@ class Traced(msgspec.Struct, frozen=True, array_like=True, tag="trace"):
 
 
 class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag="faults"):
+    """Replaces the link faults that a running node injects."""
+
     plan: FaultPlan
 
 

@@ -1,8 +1,8 @@
-"""Seed discovery through a registry: a leased key in a consensus store names the current seed.
+"""Seed discovery for the ring store: a leased key in a key-value store (the registry) names the node to join through.
 
 Invariants:
 - There is one seed at a time. Every node, serving or starting, tries to create the entry if it is missing.
-- An entry names one incarnation of a node. A node ignores an entry left by its own previous incarnation.
+- An entry names one incarnation (start) of a node. A node ignores an entry left by its own previous incarnation.
 - While the registry is unreachable, the last known entry stays in effect.
 """
 
@@ -27,25 +27,25 @@ async def follow_seed_registry(
 ) -> None:
     """Compete for the seed entry until cancelled, and call `on_seed` with the seed whenever the entry changes."""
     incarnation = f"{node}.{start_count}"
-    known = ""
+    last_entry = ""
     lock = None
     while True:
         try:
             lock = lock or KvLock(
-                await open_urls(registry.urls, incarnation, rng, timeout_ms=registry.entry_ms), registry.prefix
+                await open_urls(registry.urls, incarnation, rng, timeout_ms=registry.ttl_ms), registry.prefix
             )
-            entry = await _renew_or_read_entry(lock, incarnation, registry.entry_ms)
+            entry = await _renew_or_read_entry(lock, incarnation, registry.ttl_ms)
         except (Refused, OutcomeUnknown, EnvironmentFailed):
-            entry = known
+            entry = last_entry
         seed = entry.partition(".")[0]
-        if entry not in ("", known) and (seed != node or entry == incarnation):
-            known = entry
+        if entry not in ("", last_entry) and (seed != node or entry == incarnation):
+            last_entry = entry
             on_seed(seed)
-        await asyncio.sleep(registry.entry_ms / _POLLS_PER_TTL / 1_000)
+        await asyncio.sleep(registry.ttl_ms / _POLLS_PER_TTL / 1_000)
 
 
-async def _renew_or_read_entry(lock: KvLock, incarnation: str, entry_ms: int) -> str:
+async def _renew_or_read_entry(lock: KvLock, incarnation: str, ttl_ms: int) -> str:
     """Renew or acquire the entry if possible, and return its holder, or "" if it has just expired."""
-    if await lock.extend(_SEED, incarnation, entry_ms) or await lock.acquire(_SEED, incarnation, entry_ms) is not None:
+    if await lock.extend(_SEED, incarnation, ttl_ms) or await lock.acquire(_SEED, incarnation, ttl_ms) is not None:
         return incarnation
     return await lock.holder(_SEED) or ""

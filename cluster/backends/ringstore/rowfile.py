@@ -1,4 +1,4 @@
-"""Stores a ring store node's rows, hints and ring changes in one SQLite file.
+"""Stores a ring store node's rows, hints (writes kept for replicas that are down) and ring changes in one SQLite file.
 
 Invariants:
 - Each `write` is one transaction, and is durable when it returns.
@@ -19,6 +19,7 @@ from cluster.core.ringstore.ready import Hint, Persist
 from cluster.core.ringstore.ring import Member
 from cluster.workload.run_clock import now_us
 
+# Each record of `rows` is a `Cell`. Its column `over` is the timestamp of the cell that the writer had read.
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS rows (
     key TEXT, name TEXT, stamp INTEGER, value TEXT, over INTEGER, PRIMARY KEY (key, name)
@@ -45,9 +46,11 @@ class RowFile:
         self._connection.executescript(_SCHEMA)
 
     def rows(self) -> Iterable[tuple[str, Row]]:
-        return load_rows(self._connection)
+        """Return all stored rows as (key, row) pairs."""
+        return _select_rows(self._connection)
 
     def hints(self) -> dict[int, Hint]:
+        """Return the stored hints by number."""
         stored = self._connection.execute("SELECT number, hint FROM hints ORDER BY number")
         return {number: msgspec.msgpack.decode(hint, type=Hint) for number, hint in stored}
 
@@ -86,7 +89,7 @@ class RowFile:
 def read_rows(path: Path) -> dict[str, Row]:
     """Return the rows in a node's database by key. The node does not have to be running."""
     with closing(sqlite3.connect(path)) as connection:
-        return dict(load_rows(connection))
+        return dict(_select_rows(connection))
 
 
 def read_removals(path: Path) -> list[tuple[str, int, int]]:
@@ -97,7 +100,7 @@ def read_removals(path: Path) -> list[tuple[str, int, int]]:
         ]
 
 
-def load_rows(connection: sqlite3.Connection) -> Iterable[tuple[str, Row]]:
+def _select_rows(connection: sqlite3.Connection) -> Iterable[tuple[str, Row]]:
     rows: dict[str, dict[str, Cell]] = {}
     for key, name, stamp, value, over in connection.execute("SELECT key, name, stamp, value, over FROM rows"):
         rows.setdefault(key, {})[name] = Cell(stamp, value, over)

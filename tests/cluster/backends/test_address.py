@@ -125,5 +125,5 @@ def test_tls_file_paths_are_made_absolute(form: UrlFormat, tmp_path: Path, monke
     (tmp_path / "my ca.pem").touch()
     monkeypatch.chdir(tmp_path)
     (address,) = parse_urls(form, f"{form.secure}://h:1?CAcert=my%20ca.pem")
-    assert address.options == {form.files["cacert"]: str(tmp_path / "my ca.pem")}
+    assert address.options == {form.file_options["cacert"]: str(tmp_path / "my ca.pem")}
     assert parse_urls(form, address.url) == (address,)

@@ -45,4 +45,4 @@ def test_seeds_are_discovered_from_the_second_start_on(
     assert [spec.seeds for spec in specs] == [first, again]
     for spec in specs:  # running nodes also maintain the registry
         assert (spec.registry is not None) == (seeds == "registry")
-        assert spec.registry is None or (spec.registry.urls, spec.registry.entry_ms) == (REGISTRY, 4_000)
+        assert spec.registry is None or (spec.registry.urls, spec.registry.ttl_ms) == (REGISTRY, 4_000)

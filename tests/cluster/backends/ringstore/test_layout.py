@@ -42,4 +42,4 @@ def test_default_is_one_rack_per_node_and_alternating_data_centres() -> None:
 )
 def test_seeds_and_restart_order(seeds: str, order: str, found: tuple, later: tuple) -> None:
     layout = build_layout(NINE, ("dc1",), {"racks": "3", "seeds": seeds, "order": order})
-    assert (layout.seeds, layout.later) == (found, frozenset(later))
+    assert (layout.seeds, layout.delayed_nodes) == (found, frozenset(later))
