@@ -27,7 +27,7 @@ _QUOTES = "\"'`“”‘’„«»\u200b\ufeff"
 _URL_SEPARATOR = re.compile(r",\s*(?=[A-Za-z][A-Za-z0-9+.-]*://)")
 _URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://([^/?#]*)([^?#]*)(?:\?([^#]*))?(#.*)?\Z", re.DOTALL)
 _HOST_PORT = re.compile(r"(?:\[([0-9A-Fa-f:.]+(?:%\w+)?)\]|([^:\[\]\s]*))(?::(.*))?\Z", re.DOTALL)
-_ENCODING_ADVICE = "percent-encode @ : / ? # % and commas in a password as %40 %3A %2F %3F %23 %25 %2C"
+_ENCODING_ADVICE = "in a password, percent-encode @ : / ? # % and commas as %40 %3A %2F %3F %23 %25 %2C"
 
 
 class UrlFormat(msgspec.Struct, frozen=True):
@@ -124,7 +124,7 @@ def _parse_url(url_format: UrlFormat, text: str) -> Iterator[Address]:
     if scheme not in url_format.schemes:
         raise UsageError(f"unsupported scheme {scheme}:// for {url_format.display_name}: expected {url_format}")
     if fragment or (scheme != url_format.socket_scheme and "@" in path):
-        raise UsageError(f"{_ENCODING_ADVICE}: expected {url_format}")
+        raise UsageError(f"invalid URL ({_ENCODING_ADVICE}): expected {url_format}")
     user, password, hosts = _split_credentials(url_format, server)
     common = Address(scheme, user=user, password=password, options=_parse_options(url_format, scheme, query or ""))
     if scheme == url_format.socket_scheme:
@@ -158,7 +158,7 @@ def _split_credentials(url_format: UrlFormat, server: str) -> tuple[str, str, st
     userinfo, at, hosts = server.rpartition("@")
     if "@" in userinfo and "," in userinfo:
         raise UsageError(
-            f"give the user and password once, before the first host; {_ENCODING_ADVICE}: expected {url_format}"
+            f"give the user and password once, before the first host ({_ENCODING_ADVICE}): expected {url_format}"
         )
     user, _, password = userinfo.partition(":")
     if at and not userinfo.strip(":"):
@@ -207,7 +207,7 @@ def _parse_options(url_format: UrlFormat, scheme: str, query: str) -> dict[str, 
         canonical = names.get(name.lower())
         if canonical is None:
             if "@" in query:  # probably the rest of a password that contains a question mark
-                raise UsageError(f"{_ENCODING_ADVICE}: expected {url_format}")
+                raise UsageError(f"invalid URL ({_ENCODING_ADVICE}): expected {url_format}")
             raise UsageError(f"unknown option {name!r}{did_you_mean(name, names)}: expected {', '.join(names)}")
         found[canonical] = (
             _check_tls_file(url_format, scheme, name, value) if name.lower() in url_format.file_options else value

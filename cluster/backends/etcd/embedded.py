@@ -268,4 +268,4 @@ async def _serves_reads(kv: RaftKv) -> bool:
 
 def _reject_attached_client(connection: ControlConnection, hello: Hello) -> ConnectionHandler:
     """Reject a UI client: a run is watched through its records, not through its backends."""
-    raise ProtocolError("a backend Raft group does not accept UI clients")
+    raise ProtocolError("cannot attach: this Raft cluster belongs to an incident run; view it on the incidents screen")

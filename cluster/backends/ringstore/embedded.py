@@ -157,7 +157,7 @@ class StoreGroup(Group):
         """Return the nodes of the rack named `role`, as in the target `db.r2`."""
         nodes = nodes_in_rack(self._layout.ring, role)
         if not nodes:
-            raise UsageError(f"the store has no node in rack {role!r}")
+            raise UsageError(f"unknown rack {role!r}: no node of the ring store is in that rack")
         return nodes
 
     # ---- faults -------------------------------------------------------------------------------------------------

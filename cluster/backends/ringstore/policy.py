@@ -179,7 +179,7 @@ def _check_node_count(factors: tuple[tuple[str, int], ...], nodes: int) -> None:
 
 def _check_choice(name: str, value: str, choices: tuple[str, ...]) -> str:
     if value not in choices:
-        raise UsageError(f"{name}: expected {', '.join(choices)}, not {value!r}")
+        raise UsageError(f"{name}: invalid value {value!r} (choose from {', '.join(choices)})")
     return value
 
 

@@ -66,7 +66,7 @@ class Running:
     async def until(self, holds: Any) -> None:
         async with asyncio.timeout(30):
             while not holds():
-                await self.group._next_report()
+                await self.group._wait_for_event()
 
     def roles(self, name: str) -> list[str]:
         """Return the roles that one node reported, in order."""

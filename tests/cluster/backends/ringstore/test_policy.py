@@ -23,7 +23,7 @@ def test_timers_are_scaled_and_settings_are_parsed() -> None:
     ("options", "said"),
     [
         ({"policy": {"hint": "off"}}, "unknown field 'hint' (did you mean 'hints'?)"),
-        ({"policy": {"hints": "disk"}}, "policy.hints: expected memory, durable, off, not 'disk'"),
+        ({"policy": {"hints": "disk"}}, "policy.hints: invalid value 'disk' (choose from memory, durable, off)"),
         ({"policy": {"factor": "many"}}, "policy.factor: expected a replication factor such as 3"),
         ({"count": 3, "policy": {"factor": "4"}}, "policy.factor: 4 replicas need 4 nodes, but there are 3"),
         (
