@@ -125,9 +125,9 @@ class ActionRecord(msgspec.Struct, frozen=True):
     @property
     def description(self) -> str:
         """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`."""
-        return " ".join(
-            filter(None, (command_name(self.deed.verb), self.deed.what, self.effect and f"({self.effect})"))
-        )
+        has_free_text = self.deed.verb in (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT)
+        command = command_name(self.deed.verb) + (":" if has_free_text else "")
+        return " ".join(filter(None, (command, self.deed.what, self.effect and f"({self.effect})")))
 
 
 class Remark(msgspec.Struct, frozen=True):

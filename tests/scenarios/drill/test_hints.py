@@ -22,6 +22,6 @@ def test_each_hint_is_given_once_in_order() -> None:
     shift.journal.page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
     for _ in CARD.drill.hints:
         shift.perform(DrillAction("hint"))
-    assert [text for text in told if text.startswith("hint")] == [f"hint {text}" for text in CARD.drill.hints]
+    assert [text for text in told if text.startswith("hint")] == [f"hint: {text}" for text in CARD.drill.hints]
     with pytest.raises(UsageError, match="you have used all the hints"):
         shift.perform(DrillAction("hint"))

@@ -106,7 +106,7 @@ def test_latest_hint_appears_above_alert_with_author() -> None:
 
 def test_alert_clears_after_clean_batch_and_fires_again() -> None:
     assert "▲ DuplicateCharges" in joined_text(MODES.load_selector("alerts")(MITIGATED, CONSOLE, 78, 5))
-    assert "✓ DuplicateCharges 1:20 ago, batch 3 cleared in batch 6" in joined_text(
+    assert "✓ DuplicateCharges 1:20 ago, batch 3 clear as of batch 6" in joined_text(
         MODES.load_selector("alerts")(RECOVERED, CONSOLE, 78, 5)
     )
     again = replace(RECOVERED, pages=(*RECOVERED.pages, replace(RECOVERED.pages[0], at_s=122.0, batch=7)))

@@ -52,7 +52,7 @@ def _newest_page(view: DrillView, newest: Page) -> Row:
             (" ✓ ", "good"),
             (newest.name, "text"),
             (ago, "dim"),
-            (f"   cleared in batch {last_scored.number}", "good"),
+            (f"   clear as of batch {last_scored.number}", "good"),
         )
     ack_text = "acked" if len(view.pages) == 1 else "first page acked"
     return (

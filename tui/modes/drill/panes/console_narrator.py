@@ -14,7 +14,7 @@ UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was
 _DIALOG_ADVICE = {
     "mitigate": "Changes apply to the running service. Check the next batch for their effect.",
     "hint": "Hints cost points only in a drill. In a real incident, ask for help early.",
-    "resolve": "Resolve the incident only after you have confirmed that the service recovered.",
+    "resolve": "Confirm that the service has recovered before you resolve the incident.",
 }
 
 

@@ -53,8 +53,9 @@ def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
     first = max(0, min(first_affected - 1, len(debrief.batches) - max_columns))
     shown = debrief.batches[first : first + max_columns]
     faults = dict.fromkeys(fault for batch in shown for fault in batch.faults)
+    heading = "batch" if len(shown) == len(debrief.batches) else f"batch ({len(shown)} of {len(debrief.batches)})"
     lines = {
-        ("batch", "axis"): [(str(batch.number), "axis") for batch in shown],
+        (heading, "axis"): [(str(batch.number), "axis") for batch in shown],
         ("violations", "text"): list(map(batch_status, shown)),
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
         ("your actions", "accent"): [(batch.action_letters, "accent") for batch in shown],
