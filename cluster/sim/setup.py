@@ -8,12 +8,13 @@ Invariant: equal setups produce identical runs.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from types import MappingProxyType
 
 import msgspec
 
+from cluster.commands import model
+from cluster.commands.script import parse_script
 from cluster.commands.settings import check_bug_names, with_bugs
 from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, with_tuning
 from cluster.commands.words import did_you_mean
@@ -23,6 +24,7 @@ from cluster.core.gossip.machine import DELTA_HEAD_BYTES_MAX
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.sim.rng import SeededRng
+from cluster.telemetry.script.schedule import executed_command
 
 # The fault kinds that a run can generate, with their descriptions.
 # A new kind needs an entry here, a generator in `schedule.FAULT_SEQUENCES`, and an implementation in `world.World`.
@@ -62,7 +64,6 @@ _SLOW_DETECTOR = DetectPolicy(
     timeout_us=_GOSSIP_US * 10,
 )
 _GOSSIP_SETTINGS = frozenset((*GossipPolicy.__struct_fields__, *DetectPolicy.__struct_fields__))
-_GOSSIP_COMMAND = re.compile(r"at \S+ (every \S+ (for \S+ )?)?(rumou?r|tune)\b")
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
@@ -172,7 +173,12 @@ def uses_live_gossip_rate(setup: Setup) -> bool:
     """Return whether the run gossips at a live lab's rate. Other runs use a tenth of it, which saves steps."""
     if runs_gossip_checks(setup) or setup.tuning or any(" suspected " in line for line in setup.script):
         return True
-    return setup.gossip_revision > 1 and any(map(_GOSSIP_COMMAND.match, (*setup.script, *(setup.schedule or ()))))
+    return setup.gossip_revision > 1 and any(map(_has_gossip_command, (setup.script, setup.schedule or ())))
+
+
+def _has_gossip_command(script: tuple[str, ...]) -> bool:
+    commands = (executed_command(command) for _, command in parse_script("\n".join(script)))
+    return any(isinstance(command, model.Rumour | model.Tune) for command in commands)
 
 
 def without_bugs(setup: Setup) -> Setup:

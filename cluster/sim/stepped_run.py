@@ -128,21 +128,19 @@ class SteppedRun:
         if world.turn_recorder is not None:
             world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
         auditor = _start_recovery(world)
-        began = _steps_against_recovery_limit(world)
-        while not auditor.finished and _steps_against_recovery_limit(world) - began < RECOVERY_STEPS_MAX:
+        # Gossip at the live rate does not count against the limit: tuned up, it alone could exhaust it.
+        is_gossip_exempt = world.setup.gossip_revision > 1 and uses_live_gossip_rate(world.setup)
+        steps_left = RECOVERY_STEPS_MAX
+        while not auditor.finished and steps_left > 0:
+            gossip_before = world.gossip
             yield _STEPS_BETWEEN_CHECKS
+            steps_left -= _STEPS_BETWEEN_CHECKS - (world.gossip - gossip_before if is_gossip_exempt else 0)
         if not auditor.finished:
             evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.pending_description}"
             raise ViolationFound(Violation("a healed cluster serves", world.now, evidence))
         while not world.gossip_checker.is_converged:  # the checker raises a violation if a node stops making progress
             yield _STEPS_BETWEEN_CHECKS
         world.checker.finish()
-
-
-def _steps_against_recovery_limit(world: World) -> int:
-    """Return the steps so far. Gossip at the live rate does not count: tuned up, it alone could exhaust the limit."""
-    setup = world.setup
-    return world.steps - (world.gossip if setup.gossip_revision > 1 and uses_live_gossip_rate(setup) else 0)
 
 
 def _start_recovery(world: World) -> Auditor:
