@@ -93,6 +93,8 @@ def _verb_name(word: Word) -> str:
 def _suggested_verb(verb: str, dialect: Dialect) -> str:
     if verb in RUN_BY_NAME:
         return " (available only in an incident run)"
+    if verb == "why" and not dialect.of_run:
+        return " (a debugger command: record with --record FILE --messages, then run 'faultline debug FILE')"
     suggested = _VERB_SYNONYMS.get(verb.lower())
     if suggested:
         return f" (did you mean {suggested!r}?)"

@@ -216,6 +216,11 @@ WRONG = [
     ("workload -5", "column 10: '-5' is not on, off or a rate of at most 100000 operations per second"),
     ("workload 100001", "column 10: '100001' is not on, off or a rate of at most 100000 operations per second"),
     ("set", "column 4: incomplete command: expected a setting"),
+    (
+        "why n3 suspected",
+        "column 1: unknown command 'why' "
+        "(a debugger command: record with --record FILE --messages, then run 'faultline debug FILE')",
+    ),
     ("tune fanout", "column 12: incomplete command: expected a value for fanout: a whole number from 1 to 100"),
     ("tune fanout 2 fanout 3", "fanout is given twice: give each field one value"),
     ("set pre_vote", "column 13: incomplete command: expected a value"),
