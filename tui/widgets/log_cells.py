@@ -22,8 +22,8 @@ def term_style(term: int) -> str:
 
 def term_at(runs: Sequence[TermRun], index: int) -> int | None:
     """Return the term of the entry at `index`, or None if it precedes the reported runs."""
-    place = bisect_right(runs, index, key=lambda run: run.first_index)
-    return runs[place - 1].term if place else None
+    position = bisect_right(runs, index, key=lambda run: run.first_index)
+    return runs[position - 1].term if position else None
 
 
 def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int | None:
@@ -34,39 +34,45 @@ def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int |
     """
     if leader is None or leader.node == state.node or leader.term < state.term:
         return None
-    edges = {state.commit + 1, leader.last_index + 1}
-    edges.update(run.first_index for runs in (state.log, leader.log) for run in runs)
-    for index in sorted(edge for edge in edges if state.commit < edge <= state.last_index):
-        own = term_at(state.log, index)
-        if own is None:
+    boundaries = {state.commit + 1, leader.last_index + 1}
+    boundaries.update(run.first_index for runs in (state.log, leader.log) for run in runs)
+    for index in sorted(boundary for boundary in boundaries if state.commit < boundary <= state.last_index):
+        own_term = term_at(state.log, index)
+        if own_term is None:
             continue
-        theirs = term_at(leader.log, index) if index <= leader.last_index else None
-        if (own != theirs) if theirs is not None else (index > leader.last_index and own < leader.term):
+        leader_term = term_at(leader.log, index) if index <= leader.last_index else None
+        if (
+            (own_term != leader_term)
+            if leader_term is not None
+            else (index > leader.last_index and own_term < leader.term)
+        ):
             return index
     return None
 
 
-def entry_spans(state: NodeState, first: int, cells: int, doomed: int | None, *, ascii: bool = False) -> list[Span]:
-    """Draw up to `cells` entries from index `first`, and the commit mark. Entries from `doomed` on are conflicts."""
+def entry_spans(
+    state: NodeState, first: int, cells: int, overwritten_from: int | None, *, ascii: bool = False
+) -> list[Span]:
+    """Draw up to `cells` entries from index `first`, and the commit mark. Conflicts start at `overwritten_from`."""
     last = min(state.last_index, first + cells - 1)
-    edges = {first, last + 1, state.commit + 1}
-    edges.update(run.first_index for run in state.log)
-    if doomed is not None:
-        edges.add(doomed)
-    starts = sorted(edge for edge in edges if first <= edge <= last + 1)
+    boundaries = {first, last + 1, state.commit + 1}
+    boundaries.update(run.first_index for run in state.log)
+    if overwritten_from is not None:
+        boundaries.add(overwritten_from)
+    starts = sorted(boundary for boundary in boundaries if first <= boundary <= last + 1)
     spans: list[Span] = []
-    for place, start in enumerate(starts):
+    for position, start in enumerate(starts):
         if start == state.commit + 1:
             spans.append((COMMIT_MARK[ascii], "commit"))
         if start > last:
             break
-        length = starts[place + 1] - start
-        spans.append(_run_span(state, start, length, doomed))
+        length = starts[position + 1] - start
+        spans.append(_run_span(state, start, length, overwritten_from))
     return spans
 
 
-def _run_span(state: NodeState, start: int, length: int, doomed: int | None) -> Span:
-    if doomed is not None and start >= doomed:
+def _run_span(state: NodeState, start: int, length: int, overwritten_from: int | None) -> Span:
+    if overwritten_from is not None and start >= overwritten_from:
         return ("!" * length, "bad")
     term = term_at(state.log, start)
     if term is None:

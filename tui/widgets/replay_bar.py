@@ -19,7 +19,7 @@ from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
 
 # A mark whose cell is taken moves right by at most this many cells.
-_ASIDE_MAX = 2
+_MARK_SHIFT_MAX = 2
 _NEXT: Row = (("   n ", "key"), (" ", ""))
 
 
@@ -32,16 +32,18 @@ def timeline_rows(position: Position, ui: UiState, width: int) -> list[Row]:
     lead = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
     times = f" {_clock(position.at_us)} / {_clock(position.length_us)} "
     cells = max(1, width - len(lead) - len(times))
-    return [((lead, "key"), *_line(position, cells, ascii=ui.ascii), (times, "text"))]
+    return [((lead, "key"), *_timeline_spans(position, cells, ascii=ui.ascii), (times, "text"))]
 
 
-def _line(position: Position, cells: int, *, ascii: bool) -> list[Span]:
+def _timeline_spans(position: Position, cells: int, *, ascii: bool) -> list[Span]:
     knob, full, rest = "O=-" if ascii else "●━╌"
-    here = _column(position.at_us, position.length_us, cells)
+    knob_column = _column(position.at_us, position.length_us, cells)
     marks = _marks(position.outline, position.hits, position.length_us, cells, ascii=ascii)
-    paint = [marks.get(cell) or ((full, "accent") if cell < here else (rest, "frame")) for cell in range(cells)]
-    paint[here] = (knob, "marked")
-    return paint
+    cell_spans = [
+        marks.get(cell) or ((full, "accent") if cell < knob_column else (rest, "frame")) for cell in range(cells)
+    ]
+    cell_spans[knob_column] = (knob, "marked")
+    return cell_spans
 
 
 def _column(at_us: Micros, length_us: Micros, cells: int) -> int:
@@ -53,7 +55,7 @@ def _marks(
     outline: Outline, hits: SearchMatches | None, length_us: Micros, cells: int, *, ascii: bool
 ) -> dict[int, Span]:
     """Return the marks by cell: chapters or search matches, leader terms, and periods without a leader."""
-    nobody, chapter, harm = "%+x" if ascii else "▒┼✖"
+    no_leader_glyph, chapter, harm = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
         _column(at_us, length_us, cells): (chapter, "title") for at_us in (hits.at_us if hits is not None else ())
     }
@@ -64,22 +66,26 @@ def _marks(
     ]
     marks = [mark for mark in marks if hits is None or mark[2] == harm]
     marks += [
-        (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, nobody, "bad")
+        (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, no_leader_glyph, "bad")
         for led in outline.led
     ]
     for at_us, _, glyph, style in sorted(marks):
         start = _column(at_us, length_us, cells)
-        free = next((cell for cell in range(start, min(cells, start + _ASIDE_MAX + 1)) if cell not in marked), None)
+        free = next(
+            (cell for cell in range(start, min(cells, start + _MARK_SHIFT_MAX + 1)) if cell not in marked), None
+        )
         if free is not None:
             marked[free] = (glyph, style)
     for led, after in pairwise((*outline.led, None)):
         if led is not None and not led.term:
             until_us = after.at_us if after is not None else length_us
             for cell in range(_column(led.at_us, length_us, cells), _column(until_us, length_us, cells)):
-                marked.setdefault(cell, (nobody, "bad"))
+                marked.setdefault(cell, (no_leader_glyph, "bad"))
             begins = _column(led.at_us, length_us, cells)
-            if not any(marked.get(cell) == (nobody, "bad") for cell in range(begins, begins + _ASIDE_MAX + 1)):
-                marked[begins] = (nobody, "bad")
+            if not any(
+                marked.get(cell) == (no_leader_glyph, "bad") for cell in range(begins, begins + _MARK_SHIFT_MAX + 1)
+            ):
+                marked[begins] = (no_leader_glyph, "bad")
     return marked
 
 
@@ -91,12 +97,14 @@ def chapter_rows(position: Position, ui: UiState, width: int) -> list[Row]:
         spans += [("filter ", "dim"), (ui.filter, "accent"), (_hit_count_text(position.hits), "dim"), ("  ", "")]
     if ui.last:
         return [clip((*spans, (ui.last.text, "text")), width)]
-    now = chapters[position.chapter - 1].said if position.chapter else ()
-    spans.append((_fitting(now, width - width_of(spans)) or "; ".join(now[:1]), "text"))
-    room = width - width_of(spans) - width_of(_NEXT)
+    current_statements = chapters[position.chapter - 1].said if position.chapter else ()
+    spans.append(
+        (_join_fitting(current_statements, width - width_of(spans)) or "; ".join(current_statements[:1]), "text")
+    )
+    free_cells = width - width_of(spans) - width_of(_NEXT)
     if position.outline.calm:
         spans.append(("   no faults were injected", "dim"))
-    elif position.chapter < len(chapters) and (following := _fitting(chapters[position.chapter].said, room)):
+    elif position.chapter < len(chapters) and (following := _join_fitting(chapters[position.chapter].said, free_cells)):
         spans += [*_NEXT, (following, "dim")]
     return [clip(spans, width)]
 
@@ -108,9 +116,11 @@ def _hit_count_text(hits: SearchMatches | None) -> str:
     return f", {count(hits.lines, 'match', 'matches') if hits.lines else 'no matches'}{'' if hits.whole else ' so far'}"
 
 
-def _fitting(statements: Sequence[str], room: int) -> str:
-    """Join the leading statements that fit in `room` cells."""
-    fits = [text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= room]
+def _join_fitting(statements: Sequence[str], free_cells: int) -> str:
+    """Join the leading statements that fit in `free_cells` cells."""
+    fits = [
+        text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= free_cells
+    ]
     return fits[-1] if fits else ""
 
 

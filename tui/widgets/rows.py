@@ -33,7 +33,7 @@ from tui.widgets.selection import Cell, Selection
 from tui.widgets.themes import ThemeStyles
 
 BLANK: Row = ()
-MARKED = Style(reverse=True)
+SELECTION_STYLE = Style(reverse=True)
 STRIPS_MAX = 500  # the size of the line cache: several screenfuls
 
 
@@ -76,15 +76,15 @@ class RowPane(Widget):
         super().__init__(id=pane, classes=f"{'framed ' if framed else ''}{classes}".strip())
         self.pane = pane
         self.framed = framed
-        self._sheet = sheet
+        self._theme_styles = sheet
         self._rows: list[Row] = []
         # Whether to translate glyphs to ASCII.
         self.plain = False
-        self._framed: dict[Row, Row] = {}  # each row with its side borders added
+        self._framed_rows: dict[Row, Row] = {}  # each row with its side borders added
         self._frame_key: tuple[int, str] = (0, "")
-        self._shown_at: Size | None = None  # the pane's size at the last `show`
+        self._shown_size: Size | None = None  # the pane's size at the last `show`
         self._strips: dict[tuple[Row, tuple[int, int]], Strip] = {}  # by row and selected columns
-        self._written: dict[Row, str] = {}  # framed rows, rendered with escape sequences
+        self._escaped_rows: dict[Row, str] = {}  # framed rows, rendered with escape sequences
         self._drag_start: Cell | None = None  # set while the mouse button is down
         self._selection: Selection | None = None
 
@@ -102,17 +102,17 @@ class RowPane(Widget):
         """Turn the border on or off."""
         if framed != self.framed:
             self.framed = framed
-            self._framed = {}
+            self._framed_rows = {}
             self.refresh()
 
     @property
     def fits(self) -> bool:
         """Whether the rows were computed for the current size."""
-        return self._shown_at == self.outer_size
+        return self._shown_size == self.outer_size
 
     def restyle(self, sheet: ThemeStyles) -> None:
         """Apply a new theme and repaint everything."""
-        self._sheet = sheet
+        self._theme_styles = sheet
         self.refresh()
 
     def show(self, rows: Sequence[Row], head: Row = BLANK, foot: Row = BLANK, lit: bool = False) -> int:
@@ -122,13 +122,13 @@ class RowPane(Widget):
         """
         if self._drag_start is not None and self._selection is not None:
             return 0  # keep the content still during a mouse selection
-        self._shown_at = self.outer_size
+        self._shown_size = self.outer_size
         kept = list(rows[: self.lines_free])
         lines = list(map(_legible, kept)) if not self.framed else self._in_frame(kept, head, foot, lit)
         width = self.outer_size.width
         old = self._rows
         self._rows = lines
-        changed = [y for y, (new, was) in enumerate(zip_longest(lines, old)) if new != was]
+        changed = [y for y, (new, previous) in enumerate(zip_longest(lines, old)) if new != previous]
         if self._selection is not None and any(self._selection.on(y) != (0, 0) for y in changed):
             self.deselect()  # the selected text has changed
         if changed and width:
@@ -140,22 +140,22 @@ class RowPane(Widget):
         style = "frame.lit" if lit else "frame"
         edge = ("│", style)
         width = self.outer_size.width
-        room = self.lines_free
+        available = self.lines_free
         cells = self.cells
         if width < 2 or self.outer_size.height < 2:
             return rows
-        rows += [BLANK] * (room - len(rows))
+        rows += [BLANK] * (available - len(rows))
         key = (width, style)
-        known = self._framed if key == self._frame_key else {}
-        self._framed = {row: known.get(row) or (edge, *_fill_to_width(_legible(row), cells), edge) for row in rows}
+        cache = self._framed_rows if key == self._frame_key else {}
+        self._framed_rows = {row: cache.get(row) or (edge, *_fill_to_width(_legible(row), cells), edge) for row in rows}
         self._frame_key = key
-        body = [self._framed[row] for row in rows]
+        body = [self._framed_rows[row] for row in rows]
         return [_border_row("╭", "╮", head, (), width, style), *body, _border_row("╰", "╯", (), foot, width, style)]
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
-        if not regions or len(self._strips) + len(self._written) > STRIPS_MAX:
+        if not regions or len(self._strips) + len(self._escaped_rows) > STRIPS_MAX:
             self._strips.clear()
-            self._written.clear()
+            self._escaped_rows.clear()
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
 
     def render_lines(self, crop: Region) -> list[Strip]:
@@ -170,7 +170,7 @@ class RowPane(Widget):
     def strips(self, lines: Collection[int]) -> list[Strip]:
         """Render whole lines as strips, using the cache."""
         width = self.outer_size.width
-        keys = [(self._rows[y] if y < len(self._rows) else BLANK, self._marked(y)) for y in lines]
+        keys = [(self._rows[y] if y < len(self._rows) else BLANK, self._selected_columns(y)) for y in lines]
         missing = {
             key: y
             for key, y in zip(keys, lines, strict=True)
@@ -199,29 +199,31 @@ class RowPane(Widget):
                 texts.append(self.strips((y,))[0].render(console))
                 continue
             row = self._rows[y]
-            text = self._written.get(row)
+            text = self._escaped_rows.get(row)
             if text is None:
-                text = self._written[row] = self._sheet.written(row, console)
+                text = self._escaped_rows[row] = self._theme_styles.written(row, console)
             texts.append(text)
         return texts
 
-    def _marked(self, y: int) -> tuple[int, int]:
+    def _selected_columns(self, y: int) -> tuple[int, int]:
         """Return the start and end column of the selection on line `y`."""
         return self._selection.on(y) if self._selection is not None else (0, 0)
 
     def render_line(self, y: int) -> Strip:
-        sheet = self._sheet
+        sheet = self._theme_styles
         width = self.outer_size.width
         if y >= len(self._rows):
             return Strip.blank(width, sheet.base)
         row = self._rows[y] if not self.plain else tuple((_ascii(text), name) for text, name in self._rows[y])
         segments = [Segment(text, sheet.style_of(text, name)) for text, name in row]
-        whole = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
-        strip = Strip(segments, width) if whole else Strip(segments).adjust_cell_length(width, sheet.base)
-        start, end = self._marked(y)
+        is_padded = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
+        strip = Strip(segments, width) if is_padded else Strip(segments).adjust_cell_length(width, sheet.base)
+        start, end = self._selected_columns(y)
         if start == end:
             return strip
-        return Strip.join((strip.crop(0, start), strip.crop(start, end).apply_style(MARKED), strip.crop(end, width)))
+        return Strip.join(
+            (strip.crop(0, start), strip.crop(start, end).apply_style(SELECTION_STYLE), strip.crop(end, width))
+        )
 
     def text_rows(self) -> list[str]:
         """Return the displayed lines without styles."""
@@ -290,10 +292,10 @@ class RowPane(Widget):
 def _regions(lines: Sequence[int], width: int) -> Iterator[Region]:
     """Merge adjacent lines into regions, because Textual iterates over the regions several times."""
     first = 0
-    for place, y in enumerate(lines):
-        if place + 1 == len(lines) or lines[place + 1] != y + 1:
+    for index, y in enumerate(lines):
+        if index + 1 == len(lines) or lines[index + 1] != y + 1:
             yield Region(0, lines[first], width, y + 1 - lines[first])
-            first = place + 1
+            first = index + 1
 
 
 # ASCII forms of the glyphs in borders and key hints. `plain` translates the others.
@@ -332,12 +334,12 @@ def _fill_to_width(row: Row, width: int) -> Row:
     kept: list[tuple[str, str]] = []
     left = width
     for text, style in row:
-        cut = text[:left]
-        while cell_len(cut) > left:
-            cut = cut[:-1]
-        kept.append((cut, style))
-        left -= cell_len(cut)
-        if cut != text:
+        prefix = text[:left]
+        while cell_len(prefix) > left:
+            prefix = prefix[:-1]
+        kept.append((prefix, style))
+        left -= cell_len(prefix)
+        if prefix != text:
             break
     return (*kept, (" " * left, ""))
 
@@ -345,17 +347,17 @@ def _fill_to_width(row: Row, width: int) -> Row:
 @lru_cache(maxsize=64)
 def _border_row(left: str, right: str, head: Row, foot: Row, width: int, style: str) -> Row:
     """Build a top or bottom border: `╭─ head ───── foot ─╮`."""
-    room = width - 8
-    head = _clipped(head, room)
-    foot = _clipped(foot, room - width_of(head))
+    available = width - 8
+    head = _clip_with_ellipsis(head, available)
+    foot = _clip_with_ellipsis(foot, available - width_of(head))
     before: Row = (("─ ", style), *head, (" ", style)) if head else (("──", style),)
     after: Row = ((" ", style), *foot, (" ─", style)) if foot else (("──", style),)
     line = width - 2 - width_of(before) - width_of(after)
     return ((left, style), *before, ("─" * max(0, line), style), *after, (right, style))
 
 
-def _clipped(row: Row, room: int) -> Row:
+def _clip_with_ellipsis(row: Row, available: int) -> Row:
     """Truncate a row with an ellipsis, so that a partial value is not mistaken for a complete one."""
-    if width_of(row) <= room or room < 1:
-        return row if room > 0 else ()
-    return (*_fill_to_width(row, room - 1), ("…", "dim"))
+    if width_of(row) <= available or available < 1:
+        return row if available > 0 else ()
+    return (*_fill_to_width(row, available - 1), ("…", "dim"))

@@ -34,21 +34,23 @@ class Selection(NamedTuple):
         """Return the selected text, without trailing spaces and common indentation."""
         top, bottom = sorted((self.first, self.last))
         first, *more = [
-            _cells(row, *self.on(line)).rstrip() for line, row in enumerate(rows) if top.line <= line <= bottom.line
+            _slice_cells(row, *self.on(line)).rstrip()
+            for line, row in enumerate(rows)
+            if top.line <= line <= bottom.line
         ] or [""]
-        before = _cells(rows[top.line], self.left, top.column) if top.line < len(rows) else ""
+        before = _slice_cells(rows[top.line], self.left, top.column) if top.line < len(rows) else ""
         if before.strip():  # the selection starts mid-line, so dedent only the following lines
             return "\n".join((first, dedent("\n".join(more)))).strip("\n")
         return dedent("\n".join((before + first, *more))).strip("\n")
 
 
-def _cells(text: str, start: int, end: int) -> str:
+def _slice_cells(text: str, start: int, end: int) -> str:
     if text.isascii():
         return text[start:end]
     kept = []
-    place = 0
+    column = 0
     for character in text:
-        if start <= place < end:
+        if start <= column < end:
             kept.append(character)
-        place += cell_len(character)
+        column += cell_len(character)
     return "".join(kept)

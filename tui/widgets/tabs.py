@@ -6,7 +6,7 @@ from tui.state import Span, UiState
 
 # Minimum title bar widths, in cells, for a label on every tab and for wider spacing.
 LABELLED_FROM = 120
-_SPACED_FROM = 160
+_SPACED_WIDTH_MIN = 160
 
 
 def tab_spans(ui: UiState, width: int = 0) -> list[Span]:
@@ -18,7 +18,7 @@ def tab_spans(ui: UiState, width: int = 0) -> list[Span]:
             spans += [("[", "heading"), (digit, "key"), (f" {label}]", "heading")]
         else:
             spans += [(digit, "key"), *([(f" {label}", "dim")] if labelled else [])]
-        spans.append(("  " if width >= _SPACED_FROM else " ", ""))
+        spans.append(("  " if width >= _SPACED_WIDTH_MIN else " ", ""))
     return [*spans, ("?", "key"), (" ", "")]
 
 

@@ -121,7 +121,7 @@ ANSI_LIGHT = Theme(
 )
 THEMES = (FAULTLINE, PAPER, DEUTERANOPIA, TRITANOPIA, ANSI_DARK, ANSI_LIGHT)
 
-_OWN_HUES: dict[str, dict[str, str]] = {
+_THEME_HUE_OVERRIDES: dict[str, dict[str, str]] = {
     # Darkened yellow and orange look alike, so separate them by brightness.
     "paper": {"leader": "#4a4000", "term.3": "#4a4000"},
     "deuteranopia": {"good": "#4a9fe0", "bad": "#ff8c1a", "dead": "#ff8c1a", "stale": "#f0c75e", "commit": "#8cc4f0"},
@@ -156,10 +156,10 @@ class ThemeStyles:
 
     def style(self, name: str) -> Style:
         """Return the style called `name`. In `a+b`, `b` is layered over `a`."""
-        made = self._styles.get(name)
-        if made is None:
-            made = self._styles[name] = self._build_style(name)
-        return made
+        result = self._styles.get(name)
+        if result is None:
+            result = self._styles[name] = self._build_style(name)
+        return result
 
     def style_of(self, text: str, name: str) -> Style:
         """Return the style of a span. A blank cursor span gets the base style, or it would stripe every table."""
@@ -184,14 +184,20 @@ class ThemeStyles:
                 style += Style.parse(f"{self._suspicion_colours[upper]} on {background}")
             elif part in self._names:
                 style += Style.parse(self._names[part])
-        return style if _suspicion_levels(name) is not None else _with_contrast(style, _LEAST.get(name, MIN_CONTRAST))
+        return (
+            style
+            if _suspicion_levels(name) is not None
+            else _with_contrast(style, _MIN_CONTRAST_OVERRIDES.get(name, MIN_CONTRAST))
+        )
 
     def _style_definitions(self, theme: Theme, colours: Mapping[str, str]) -> dict[str, str]:
-        fore, back, primary = (Color.parse(colours[name]) for name in ("foreground", "background", "primary"))
+        foreground, background, primary = (
+            Color.parse(colours[name]) for name in ("foreground", "background", "primary")
+        )
 
         def mixed(share: float) -> str:
             """Blend from the background (0) to the foreground (1)."""
-            return back.blend(fore, share).hex6
+            return background.blend(foreground, share).hex6
 
         hues = _hues(self._light)
         plain = {
@@ -207,21 +213,21 @@ class ThemeStyles:
             "heading": f"bold {mixed(1.0)}",
             "bold": "bold",
             "text": mixed(1.0),
-            "cursor": f"bold on {back.blend(primary, 0.26).hex6}",
+            "cursor": f"bold on {background.blend(primary, 0.26).hex6}",
             "marked": f"bold {hues['leader']}",
             "key": f"bold {hues['leader']}",
             "warn": colours["warning"],
             "bad": f"bold {colours['error']}",
             "good": colours["success"],
             "accent": colours["primary"],
-            "prompt": f"bold {mixed(1.0)} on {back.blend(primary, 0.30).hex6}",
+            "prompt": f"bold {mixed(1.0)} on {background.blend(primary, 0.30).hex6}",
             "caret": "reverse",
             "badge": f"bold {self._background} on {colours['primary']}",
             "badge.warn": f"bold {self._background} on {colours['warning']}",
             "badge.bad": f"bold {self._background} on {colours['error']}",
         }
-        own = hues | _OWN_HUES.get(theme.name, {})
-        return {**plain, **{name: f"bold {hue}" if name in _BOLD else hue for name, hue in own.items()}}
+        theme_hues = hues | _THEME_HUE_OVERRIDES.get(theme.name, {})
+        return {**plain, **{name: f"bold {hue}" if name in _BOLD else hue for name, hue in theme_hues.items()}}
 
 
 def theme_named(text: str, known: Collection[str]) -> str:
@@ -234,47 +240,51 @@ def theme_named(text: str, known: Collection[str]) -> str:
 
 def _colours(theme: Theme) -> dict[str, str]:
     """Return the theme's colours as `#rrggbb`. Textual derives those that the theme omits."""
-    made = theme.to_color_system().generate()
+    result = theme.to_color_system().generate()
     return {
-        name: Color.parse(made[name]).hex6
+        name: Color.parse(result[name]).hex6
         for name in ("foreground", "background", "primary", "warning", "error", "success")
     }
 
 
-# The WCAG 2.1 minimum for text. Lines and disabled elements have the lower minimums in `_LEAST`.
+# The WCAG 2.1 minimum for text. Lines and disabled elements have the lower minimums in `_MIN_CONTRAST_OVERRIDES`.
 MIN_CONTRAST = 4.5
-_LEAST = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
+_MIN_CONTRAST_OVERRIDES = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
 
 
-def _with_contrast(style: Style, least: float) -> Style:
-    """Adjust the style's foreground, if necessary, to a contrast of at least `least`."""
+def _with_contrast(style: Style, min_contrast: float) -> Style:
+    """Adjust the style's foreground, if necessary, to a contrast of at least `min_contrast`."""
     assert style.color is not None, "every style is layered on the base style"
     assert style.bgcolor is not None, "every style is layered on the base style"
-    fore, back = (Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
-    return style if contrast(fore, back) >= least else style + Style(color=_readable(fore, back, least).hex6)
+    foreground, background = (Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
+    return (
+        style
+        if contrast(foreground, background) >= min_contrast
+        else style + Style(color=_blend_to_contrast(foreground, background, min_contrast).hex6)
+    )
 
 
-def _readable(colour: Color, back: Color, least: float) -> Color:
-    """Blend `colour` towards black or white just enough to reach a contrast of `least` with `back`."""
+def _blend_to_contrast(colour: Color, background: Color, min_contrast: float) -> Color:
+    """Blend `colour` towards black or white just enough to reach a contrast of `min_contrast` with `background`."""
     black = Color.parse("#000000")
     white = Color.parse("#ffffff")
-    ends = (black, white) if _luminance(colour) < _luminance(back) else (white, black)
+    ends = (black, white) if _luminance(colour) < _luminance(background) else (white, black)
     steps = (Color.parse(colour.blend(end, step / 40).hex6) for end in ends for step in range(41))
-    return next(mixed for mixed in steps if contrast(mixed, back) >= least)
+    return next(mixed for mixed in steps if contrast(mixed, background) >= min_contrast)
 
 
 # The minimum contrast of each suspicion level. It rises with the level, and a conviction is as readable as text.
 _CONTRAST_BY_LEVEL = (1.0, 1.2, 1.5, 1.9, 2.4, 3.0, 3.7, 4.6, 5.6, 6.8)
 
 
-def _suspicion_colours(back: Color, *, dark: bool) -> tuple[str, ...]:
-    """Return the cividis scale in order of rising contrast with `back`, which reverses it on a light background."""
+def _suspicion_colours(background: Color, *, dark: bool) -> tuple[str, ...]:
+    """Return the cividis scale in order of rising contrast with `background`. A light background reverses it."""
     levels: list[str] = []
     before = 1.0
-    for colour, least in zip(CIVIDIS if dark else reversed(CIVIDIS), _CONTRAST_BY_LEVEL, strict=True):
-        made = _readable(Color.parse(colour), back, max(least, before))
-        before = contrast(made, back)
-        levels.append(made.hex6)
+    for colour, min_contrast in zip(CIVIDIS if dark else reversed(CIVIDIS), _CONTRAST_BY_LEVEL, strict=True):
+        result = _blend_to_contrast(Color.parse(colour), background, max(min_contrast, before))
+        before = contrast(result, background)
+        levels.append(result.hex6)
     return tuple(levels)
 
 

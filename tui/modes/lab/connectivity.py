@@ -42,7 +42,7 @@ def is_partitioned(view: ClusterView) -> bool:
     return len(view.sides) > 1
 
 
-def by_side(view: ClusterView, nodes: Iterable[NodeId]) -> list[NodeId]:
+def sorted_by_side(view: ClusterView, nodes: Iterable[NodeId]) -> list[NodeId]:
     """Sort nodes by partition side, then by number."""
     return sorted(sorted_by_number(nodes), key=lambda node: view.nodes[node].side)
 

@@ -23,10 +23,10 @@ from cluster.telemetry.chapters import Position
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.roster import build_roster
-from tui.modes.lab.keys import MENUS, choice_for
+from tui.modes.lab.keys import MENUS, find_choice
 from tui.modes.lab.panes.fault_preview import partition_command, preview, targets
 from tui.modes.lab.panes.live.nodes import order
-from tui.modes.lab.panes.log_lines import filtered_lines, line_moved_to
+from tui.modes.lab.panes.log_lines import filtered_lines, key_after_move
 from tui.modes.lab.playback import Playback, PlaybackKeys
 from tui.modes.lab.reducer import (
     CursorMoved,
@@ -34,8 +34,8 @@ from tui.modes.lab.reducer import (
     NodeMarked,
     OptionCycled,
     RumourChosen,
-    undo_text,
-    with_existing_nodes,
+    describe_undo,
+    drop_missing_nodes,
 )
 from tui.modes.lab.state import LabState
 from tui.modes.lab.summary import lab_status, quit_sentence
@@ -60,21 +60,21 @@ class LabController(Controller):
         super().__init__(context)
         store = context.store
         dashboard = context.dashboard
-        self._last = ""  # the command that `.` repeats
-        self._pause = PausePrompt(store, "pause", self.ask)
-        self._line = CommandLine(
+        self._last_command = ""  # the command that `.` repeats
+        self._pause_prompt = PausePrompt(store, "pause", self.ask)
+        self._command_line = CommandLine(
             store,
             dashboard,
             ":",
             label=lambda: ":",
-            offers=self._offers,
+            offers=self._completions,
             explained=self._explain_command,
             give=self.ask,
         )
         self.prompts = {
-            ":": self._line.answer,
+            ":": self._command_line.answer,
             "cut": self._handle_partition_key,
-            "pause": self._pause.answer,
+            "pause": self._pause_prompt.answer,
             **dict.fromkeys(MENUS, self._handle_menu_key),
         }
         self._display_actions: dict[str, Callable[[], None]] = {
@@ -85,7 +85,7 @@ class LabController(Controller):
             "layout": lambda: store.act(OptionCycled("layout")),
             "older-rumour": lambda: store.act(RumourChosen(1, len(store.view.rumours))),
             "newer-rumour": lambda: store.act(RumourChosen(-1, len(store.view.rumours))),
-            "look-command": self._line.open,
+            "look-command": self._command_line.open,
         }
         is_replay = hasattr(context.session, "seek")
         self.playback = PlaybackKeys(store, cast("Playback", context.session)) if is_replay else None
@@ -108,7 +108,7 @@ class LabController(Controller):
         elif action.group == TAB_GROUP:
             self.show_screen(action.name)
         elif action.who == "operator":
-            self._operate(action)
+            self._run_operator_action(action)
         else:
             self._display_actions[action.name]()
 
@@ -122,11 +122,11 @@ class LabController(Controller):
     def _inspect(self) -> None:
         ui = self._store.ui
         if self.playback is not None and not ui.follow and self._dashboard.pane() in LOG_PANES:
-            self.playback.to_line(ui.of(LabState).line[0])
+            self.playback.seek_to_line(ui.of(LabState).line[0])
         else:
             self._dashboard.open("inspect")
 
-    def _operate(self, action: Action) -> None:
+    def _run_operator_action(self, action: Action) -> None:
         """Run an operator action."""
         ui = self._store.ui
         view = self._store.view
@@ -135,22 +135,22 @@ class LabController(Controller):
             case "cut":
                 self._propose_partition()
             case "pause":
-                self._pause.open(target_list)
+                self._pause_prompt.open(target_list)
             case menu if menu in MENUS:
                 choices = tuple((choice.key, choice.label) for choice in MENUS[menu])
                 label = f"{menu} {target_list.replace(',', ' ')}:"
                 self._store.act(r.PromptOpened(Prompt(menu, label, target_list, hints(MENU_HINT), choices=choices)))
             case "repeat":
-                if self._last:
-                    self.ask(self._last)
+                if self._last_command:
+                    self.ask(self._last_command)
                 else:
                     self._dashboard.say("no previous command to repeat", bad=True)
             case "heal" if ui.screen == "faults" and self._faults_in_order():
-                self.ask(f"heal {self._chosen_fault()}")
+                self.ask(f"heal {self._selected_fault()}")
             case "command":
-                self._line.open()
+                self._command_line.open()
             case "arm":
-                self._arm()
+                self._toggle_armed()
             case "workload":
                 running = view.ops is not None and view.ops.rate > 0
                 self.ask(f"workload {'off' if running else 'on'}")
@@ -159,35 +159,37 @@ class LabController(Controller):
             case _:
                 self.ask(action.text.format(T=target_list))
 
-    def _arm(self) -> None:
+    def _toggle_armed(self) -> None:
         self._store.act(r.FlagToggled("armed"))
         self._dashboard.say("armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm")
 
     def move(self, by: int) -> None:
         """Move the selection in the focused list: nodes, faults or log lines."""
-        listed = self._faults_in_order()
+        fault_ids = self._faults_in_order()
         if self._dashboard.pane() in LOG_PANES:
-            self._choose_line(by)
-        elif listed:
-            place = listed.index(self._chosen_fault()) + by
-            self._store.act(r.StateChanged(replace(self._state, fault=listed[min(max(0, place), len(listed) - 1)])))
+            self._move_line_selection(by)
+        elif fault_ids:
+            index = fault_ids.index(self._selected_fault()) + by
+            self._store.act(
+                r.StateChanged(replace(self._state, fault=fault_ids[min(max(0, index), len(fault_ids) - 1)]))
+            )
         else:
             self._store.act(CursorMoved(by, self._nodes_in_order()))
 
     def scroll(self, lines: int) -> None:
         """Scroll back by `lines` (forward if negative). Screens with no other scrollable pane scroll the log."""
         if self._dashboard.pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
-            self._choose_line(-lines)
+            self._move_line_selection(-lines)
         else:
             self._store.act(r.Scrolled(lines))
 
-    def _choose_line(self, by: int) -> None:
+    def _move_line_selection(self, by: int) -> None:
         ui = self._store.ui
-        self._store.act(LineChosen(line_moved_to(filtered_lines(self._store.view, ui), ui, by)))
+        self._store.act(LineChosen(key_after_move(filtered_lines(self._store.view, ui), ui, by)))
 
-    def _chosen_fault(self) -> int:
-        listed = self._faults_in_order()
-        return self._state.fault if self._state.fault in listed else listed[0]
+    def _selected_fault(self) -> int:
+        fault_ids = self._faults_in_order()
+        return self._state.fault if self._state.fault in fault_ids else fault_ids[0]
 
     def _nodes_in_order(self) -> tuple[NodeId, ...]:
         return tuple(order(self._store.view, self._store.ui))
@@ -209,27 +211,27 @@ class LabController(Controller):
 
     def click(self, click: Click) -> None:
         """Select the node nearest to the click, and inspect it after a double click."""
-        if node := node_near(click.text, click.column, self._store.view.nodes):
+        if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
             self._store.act(r.StateChanged(replace(self._state, cursor=node)))
             if click.times == 2:
                 self._inspect()
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         view = self._store.view
-        return with_existing_nodes(ui, view).changed(LabState, undo=undo_text(view, self._store.seat))
+        return drop_missing_nodes(ui, view).changed(LabState, undo=describe_undo(view, self._store.seat))
 
     # ---- text for the shell -----------------------------------------------------------------------------------------
 
     def row_text(self) -> str:
-        from tui.modes.lab.copy_text import text_of_lab_row  # not needed for the first frame
+        from tui.modes.lab.copy_text import format_selected_row  # not needed for the first frame
 
-        return text_of_lab_row(self._dashboard.pane(), self._store.view, self._store.ui)
+        return format_selected_row(self._dashboard.pane(), self._store.view, self._store.ui)
 
     def pane_text(self, lines: int) -> str:
         """Return the visible events in full, even those that the pane truncates."""
-        from tui.modes.lab.copy_text import text_of_events
+        from tui.modes.lab.copy_text import format_events
 
-        return text_of_events(self._store.view, self._store.ui, lines) if self._dashboard.pane() == "events" else ""
+        return format_events(self._store.view, self._store.ui, lines) if self._dashboard.pane() == "events" else ""
 
     def title(self) -> str:
         status = lab_status(self._store.view)
@@ -292,7 +294,7 @@ class LabController(Controller):
 
     def send(self, text: str) -> None:
         """Send a command without confirmation."""
-        self._last = text
+        self._last_command = text
         self._dashboard.submit(text)
 
     # ---- prompts ----------------------------------------------------------------------------------------------------
@@ -311,20 +313,20 @@ class LabController(Controller):
             self._store.act(r.PromptClosed())
             self.ask(prompt.value)
         elif key == "e":
-            self._line.open(prompt.value)
+            self._command_line.open(prompt.value)
 
     def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
-        choice = choice_for(prompt.verb, key)
+        choice = find_choice(prompt.verb, key)
         if choice is not None:
-            self._line.open(choice.text.format(T=prompt.value))
+            self._command_line.open(choice.text.format(T=prompt.value))
         elif (prompt.verb, key) == ("disk", "k"):  # vi users press k to move up
             self._store.act(r.PromptClosed())
             self.move(-1)
 
     def open_command_line(self, text: str = "") -> None:
-        self._line.open(text)
+        self._command_line.open(text)
 
-    def _offers(self, text: str) -> list[str]:
+    def _completions(self, text: str) -> list[str]:
         """Return completions for cluster commands. Observers get none; `CommandLine` adds display commands."""
         return complete(text, self._roster) if not self._store.ui.observer else []
 
@@ -333,7 +335,7 @@ class LabController(Controller):
         if self._store.ui.observer:
             return hints("  ".join(SHELL_COMMANDS))
         roster = self._roster
-        offers = [line[len(text) - len(_last_word(text)) :] for line in self._offers(text)]
+        offers = [line[len(text) - len(_last_word(text)) :] for line in self._completions(text)]
         lines = hints("  ".join(offers)) if offers else ()
         verb = verb_at(text)
         if verb is None:
@@ -385,7 +387,7 @@ def _last_word(text: str) -> str:
     return text.replace(",", " ").rsplit(" ", 1)[-1]
 
 
-def node_near(text: str, column: int, nodes: Container[NodeId]) -> NodeId:
+def find_nearest_node(text: str, column: int, nodes: Container[NodeId]) -> NodeId:
     """Return the node named nearest to `column` in a row of text, or ""."""
     named = [(abs(match.start() - column), match.group()) for match in re.finditer(r"\bn[1-9]\d*\b", text)]
     known = [pair for pair in named if pair[1] in nodes]

@@ -13,29 +13,31 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import clock, text_of, window_around
 
 
-def text_of_lab_row(pane: str, view: ClusterView, ui: UiState) -> str:
+def format_selected_row(pane: str, view: ClusterView, ui: UiState) -> str:
     """Return the selected event, fault command or node details, or "" if nothing is selected."""
     match pane:
         case "events" | "journal":
             lines = filtered_lines(view, ui)
-            return _line(lines[selected_index(lines, ui)], view) if lines else ""
+            return _format_event(lines[selected_index(lines, ui)], view) if lines else ""
         case "faultlist":
             fault = view.faults.get(fault_list.selected_fault_id(view, ui))
             return display_command(fault.fault.text) if fault is not None else ""
     return text_of(inspector.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
 
 
-def text_of_events(view: ClusterView, ui: UiState, height: int) -> str:
+def format_events(view: ClusterView, ui: UiState, height: int) -> str:
     """Return up to `height` events around the selected one, one per line."""
     lines = filtered_lines(view, ui)
     return (
-        "\n".join(_line(lines[place], view) for place in window_around(len(lines), selected_index(lines, ui), height))
+        "\n".join(
+            _format_event(lines[index], view) for index in window_around(len(lines), selected_index(lines, ui), height)
+        )
         if lines
         else ""
     )
 
 
-def _line(line: LineGroup, view: ClusterView) -> str:
+def _format_event(line: LineGroup, view: ClusterView) -> str:
     zero_us = view.lab.at_us if view.lab is not None else 0
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
     return (

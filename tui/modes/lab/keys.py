@@ -582,7 +582,7 @@ MENUS: dict[str, tuple[Choice, ...]] = {
 }
 
 
-def choice_for(menu: str, key: str) -> Choice | None:
+def find_choice(menu: str, key: str) -> Choice | None:
     return next((choice for choice in MENUS[menu] if choice.key == key), None)
 
 

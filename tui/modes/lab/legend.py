@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from tui.modes.lab.panes.faults.fault_list import KINDS
+from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.modes.lab.panes.gossip import lag
-from tui.modes.lab.panes.gossip.wave import CELLS
+from tui.modes.lab.panes.gossip.wave import CELL_GLYPHS
 from tui.state import UiState
 from tui.widgets.drawing.node_glyphs import SHAPES
 from tui.widgets.legend import STATES, Legend, Symbol, symbols_from_table
 from tui.widgets.log_cells import COMMIT_MARK
 
-_WAVE = {
+_RUMOUR_MEANINGS = {
     "origin": "origin of the rumor",
     "new": "received the rumor this round",
     "knows": "received it earlier",
@@ -19,7 +19,7 @@ _WAVE = {
     "paused": "paused",
     "dead": "down",
 }
-_FAULTS = {
+_FAULT_MEANINGS = {
     "cut": "partition or isolation",
     "pause": "pause",
     "crash": "crash",
@@ -31,7 +31,7 @@ _FAULTS = {
     "skew": "clock skew or drift",
     "disk": "disk fault",
 }
-_LAG = {
+_LAG_MEANINGS = {
     lag.OLD_KEYS: "has outdated keys",
     lag.OLD_GENERATION: "knows only an earlier generation",
     lag.NEVER: "unknown to this observer",
@@ -39,18 +39,18 @@ _LAG = {
     lag.SELF: "the node itself",
 }
 _NODES_HEADING = "Nodes (symbol, state letter)"
-_NODES = [
+_NODE_SYMBOLS = [
     Symbol(f"{glyph} {letter}", state, STATES[state], f"{plain} {letter}")
     for state, (glyph, plain, letter) in SHAPES.items()
 ]
-_CLUSTER = [
+_CLUSTER_SYMBOLS = [
     Symbol("▸ •", "marked", "selected node, marked node", "> +"),
     Symbol("A B", "side.a", "partition sides, largest first"),
     Symbol("╳", "bad", "partition"),
     Symbol("✓", "good", "all checks pass", "ok"),
     Symbol("φ", "warn", "suspicion: the chance of a false suspicion is 1 in 10^φ"),
 ]
-_REPLAY = [
+_REPLAY_SYMBOLS = [
     Symbol("▶ ‖", "text", "playing, paused", "> ="),
     Symbol("━●╌", "text", "playback position; digits are terms", "=O-"),
     Symbol("▒", "warn", "no leader"),
@@ -58,8 +58,8 @@ _REPLAY = [
 ]
 LEGENDS: dict[str, Legend] = {
     "live": {
-        _NODES_HEADING: _NODES,
-        "Cluster": _CLUSTER,
+        _NODES_HEADING: _NODE_SYMBOLS,
+        "Cluster": _CLUSTER_SYMBOLS,
         "Panes": [
             Symbol("░▒▓█", "warn", "rising suspicion"),
             Symbol("╲ ╱╱", "line", "the node itself, no data", "\\ //"),
@@ -86,30 +86,33 @@ LEGENDS: dict[str, Legend] = {
             Symbol("▒▒", "bad", "no leader"),
             Symbol("▶", "dim", "now"),
         ],
-        _NODES_HEADING: _NODES,
-        "Cluster": _CLUSTER,
+        _NODES_HEADING: _NODE_SYMBOLS,
+        "Cluster": _CLUSTER_SYMBOLS,
     },
     "gossip": {
         "Rumor spread": [
-            *symbols_from_table(CELLS, _WAVE),
+            *symbols_from_table(CELL_GLYPHS, _RUMOUR_MEANINGS),
             Symbol("█┆", "axis", "nodes reached, nodes expected", "#|"),
         ],
         "Lag": [
             Symbol("·", "text", "up to date"),
             Symbol("2-99", "text", "lag, in heartbeats"),
-            *(Symbol(lag.SIGNS[k], "warn", v) for k, v in _LAG.items()),
+            *(Symbol(lag.SYMBOLS[k], "warn", v) for k, v in _LAG_MEANINGS.items()),
         ],
-        _NODES_HEADING: _NODES,
-        "Cluster": _CLUSTER,
+        _NODES_HEADING: _NODE_SYMBOLS,
+        "Cluster": _CLUSTER_SYMBOLS,
     },
     "faults": {
-        "Faults": [*symbols_from_table(KINDS, _FAULTS), Symbol("#2", "key", "fault number, as in :heal 2")],
-        _NODES_HEADING: _NODES,
-        "Cluster": _CLUSTER,
+        "Faults": [
+            *symbols_from_table(FAULT_GLYPHS, _FAULT_MEANINGS),
+            Symbol("#2", "key", "fault number, as in :heal 2"),
+        ],
+        _NODES_HEADING: _NODE_SYMBOLS,
+        "Cluster": _CLUSTER_SYMBOLS,
     },
 }
 
 
 def legend(ui: UiState) -> Legend:
     """Return the legend of the current screen."""
-    return {**LEGENDS[ui.screen], "Replay bar": _REPLAY} if ui.mode == "REPLAY" else LEGENDS[ui.screen]
+    return {**LEGENDS[ui.screen], "Replay bar": _REPLAY_SYMBOLS} if ui.mode == "REPLAY" else LEGENDS[ui.screen]

@@ -18,7 +18,7 @@ from tui.state import StatusText
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 SECOND_US = 1_000_000
-SEARCHED_AT_ONCE_S = 0.04  # the longest that a search may delay a key press
+SEARCH_SLICE_S = 0.04  # the longest that a search may delay a key press
 
 
 class Search(Protocol):
@@ -45,9 +45,9 @@ class Playback(Protocol):
     def set_speed(self, speed: float, /) -> None: ...
     def seek(self, position_us: int, /) -> ClusterView: ...
     def step(self, events: int = ..., /) -> ClusterView: ...
-    def step_line(self, lines: int = ..., wanted: Callable[[LogLine], bool] = ..., /) -> ClusterView: ...
+    def step_line(self, lines: int = ..., matches: Callable[[LogLine], bool] = ..., /) -> ClusterView: ...
     def step_chapter(self, chapters: int = ..., /) -> ClusterView: ...
-    def search(self, wanted: Callable[[LogLine], bool], /) -> Search: ...
+    def search(self, matches: Callable[[LogLine], bool], /) -> Search: ...
     @property
     def position(self) -> Position:
         """The current position and the chapters."""
@@ -77,10 +77,10 @@ class PlaybackKeys:
         event_text = ""
         match name:
             case "play":
-                self._run_or_pause()
+                self._toggle_playback()
             case "line-on" | "line-back":
-                wanted = line_filter(self._store.view, self._store.ui)
-                self._store.jump(playback.step_line(1 if name == "line-on" else -1, wanted))
+                matches = line_filter(self._store.view, self._store.ui)
+                self._store.jump(playback.step_line(1 if name == "line-on" else -1, matches))
                 event_text = playback.current_event_text
             case "chapter-on" | "chapter-back":
                 self._store.jump(playback.step_chapter(1 if name == "chapter-on" else -1))
@@ -95,12 +95,12 @@ class PlaybackKeys:
             case "finish":
                 self._store.jump(playback.seek(playback.length_us))
             case "slower" | "faster":
-                place = min(range(len(SPEEDS)), key=lambda i: abs(SPEEDS[i] - playback.speed))
-                place += 1 if name == "faster" else -1
-                playback.set_speed(SPEEDS[min(max(0, place), len(SPEEDS) - 1)])
+                index = min(range(len(SPEEDS)), key=lambda i: abs(SPEEDS[i] - playback.speed))
+                index += 1 if name == "faster" else -1
+                playback.set_speed(SPEEDS[min(max(0, index), len(SPEEDS) - 1)])
         self._store.note(paused=not playback.playing, speed=playback.speed, last=StatusText(event_text))
 
-    def to_line(self, at_us: int) -> None:
+    def seek_to_line(self, at_us: int) -> None:
         """Pause, and seek to the time of a log line."""
         lab = self._store.view.lab
         assert lab is not None, "a view with a log has a lab"
@@ -108,7 +108,7 @@ class PlaybackKeys:
         self._store.jump(self._playback.seek(at_us - lab.at_us))
         self._store.note(paused=True, last=StatusText())
 
-    def _run_or_pause(self) -> None:
+    def _toggle_playback(self) -> None:
         """Toggle playback. At the end of the recording, restart from the beginning."""
         playback = self._playback
         if playback.playing:
@@ -132,7 +132,7 @@ class PlaybackKeys:
             self._search = self._playback.search(line_filter(self._store.view, ui)) if ui.filter.split() else None
         if self._search is None or self._search.hits.whole:
             return changed
-        self._search.advance(SEARCHED_AT_ONCE_S)
+        self._search.advance(SEARCH_SLICE_S)
         return True
 
     def pause_at_end(self) -> None:

@@ -16,17 +16,17 @@ LAYOUTS = ("ring", "grid")
 
 
 class CursorMoved(ModeChange, frozen=True):
-    """Moves the cursor `by` places along `among`, the nodes in display order."""
+    """Moves the cursor `by` places along `nodes`, the nodes in display order."""
 
     by: int
-    among: tuple[str, ...]
+    nodes: tuple[str, ...]
 
     def apply(self, ui: UiState) -> UiState:
-        if not self.among:
+        if not self.nodes:
             return ui
         cursor = ui.of(LabState).cursor
-        place = self.among.index(cursor) + self.by if cursor in self.among else 0
-        return ui.changed(LabState, cursor=self.among[min(max(place, 0), len(self.among) - 1)])
+        index = self.nodes.index(cursor) + self.by if cursor in self.nodes else 0
+        return ui.changed(LabState, cursor=self.nodes[min(max(index, 0), len(self.nodes) - 1)])
 
 
 class NodeMarked(ModeChange, frozen=True):
@@ -47,8 +47,8 @@ class OptionCycled(ModeChange, frozen=True):
     def apply(self, ui: UiState) -> UiState:
         values = {"order": ORDERS, "layout": LAYOUTS}[self.option]
         current = getattr(ui.of(LabState), self.option)
-        following = values[(values.index(current) + 1) % len(values)] if current in values else values[0]
-        return ui.changed(LabState, **{self.option: following})
+        next_value = values[(values.index(current) + 1) % len(values)] if current in values else values[0]
+        return ui.changed(LabState, **{self.option: next_value})
 
 
 class LineChosen(ModeChange, frozen=True):
@@ -63,17 +63,17 @@ class LineChosen(ModeChange, frozen=True):
 
 
 class RumourChosen(ModeChange, frozen=True):
-    """Selects the rumour that is `by` places older, out of `known` rumours."""
+    """Selects the rumour that is `by` places older, out of `rumour_count` rumours."""
 
     by: int
-    known: int
+    rumour_count: int
 
     def apply(self, ui: UiState) -> UiState:
         rumour = ui.of(LabState).rumour + self.by
-        return ui.changed(LabState, rumour=min(max(0, rumour), max(0, self.known - 1)))
+        return ui.changed(LabState, rumour=min(max(0, rumour), max(0, self.rumour_count - 1)))
 
 
-def with_existing_nodes(ui: UiState, view: ClusterView) -> UiState:
+def drop_missing_nodes(ui: UiState, view: ClusterView) -> UiState:
     """Move the cursor off a node that has left the cluster, and drop the marks of such nodes."""
     nodes = view.nodes
     state = ui.of(LabState)
@@ -86,17 +86,17 @@ def with_existing_nodes(ui: UiState, view: ClusterView) -> UiState:
 
 def newest_own_fault(view: ClusterView, client_name: str) -> FaultView | None:
     """Return the fault that `undo` would end: the newest active one that this client injected."""
-    own = [fault for fault in view.faults.values() if not client_name or fault.fault.by == client_name]
-    return max(own, key=lambda fault: fault.fault.id, default=None)
+    own_faults = [fault for fault in view.faults.values() if not client_name or fault.fault.by == client_name]
+    return max(own_faults, key=lambda fault: fault.fault.id, default=None)
 
 
-def undo_text(view: ClusterView, client_name: str) -> StatusText:
+def describe_undo(view: ClusterView, client_name: str) -> StatusText:
     """Describe the fault that `u` would undo; the short form omits the effect of undoing it."""
     newest = newest_own_fault(view, client_name)
     if newest is None:
         return StatusText()
     verb = BY_NAME.get(newest.fault.kind)
     undo_effect = verb.undo if verb is not None else ""
-    lost = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
+    state_note = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
     text = display_command(newest.fault.text)
-    return StatusText(text + (f" ({undo_effect}{lost})" if undo_effect else ""), text)
+    return StatusText(text + (f" ({undo_effect}{state_note})" if undo_effect else ""), text)

@@ -10,7 +10,7 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import count
 
 
-def lab_ends(view: ClusterView, ui: UiState, client_name: str) -> bool:
+def stops_on_quit(view: ClusterView, ui: UiState, client_name: str) -> bool:
     """Return whether the running lab stops when this client detaches."""
     return (
         ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and stops_on_detach(view, client_name)
@@ -19,7 +19,7 @@ def lab_ends(view: ClusterView, ui: UiState, client_name: str) -> bool:
 
 def quit_sentence(view: ClusterView, ui: UiState, client_name: str) -> str:
     """Describe the lab that quitting would stop, or return "" if it would keep running."""
-    if view.lab is None or not lab_ends(view, ui, client_name):
+    if view.lab is None or not stops_on_quit(view, ui, client_name):
         return ""
     minutes, seconds = divmod((view.latest_event_us - view.lab.at_us) // 1_000_000, 60)
     faults = count(len(view.faults), "fault") if view.faults else "no faults"

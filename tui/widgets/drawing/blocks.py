@@ -23,9 +23,12 @@ def blocks_around(blocks: Sequence[Sequence[Row]], at: int, height: int, key: st
     if sum(map(len, blocks)) <= height:
         return [*chain(*blocks)]
     shown = visible_blocks(blocks, at, height - 1)
-    left = [
+    hidden_counts = [
         f"{count} more {where}"
         for count, where in ((shown.start, "above"), (len(blocks) - shown.stop, "below"))
         if count
     ]
-    return [*[*chain(*(blocks[i] for i in shown))][: max(1, height - 1)], ((f"   {key} {', '.join(left)}", "key"),)]
+    return [
+        *[*chain(*(blocks[i] for i in shown))][: max(1, height - 1)],
+        ((f"   {key} {', '.join(hidden_counts)}", "key"),),
+    ]

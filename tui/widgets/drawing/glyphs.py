@@ -40,7 +40,7 @@ BARS = " ▁▂▃▄▅▆▇█"
 BARS_ASCII = " .:-=+*#@"
 
 # The ASCII fallback of each glyph.
-_PLAIN = {
+_ASCII_FALLBACKS = {
     "╳": "X",
     "╎": ":",
     "│": "|",
@@ -78,7 +78,7 @@ _PLAIN = {
     "±": "~",
     "↓": "v",
 }
-_TRANSLATION = str.maketrans(_PLAIN)
+_TRANSLATION = str.maketrans(_ASCII_FALLBACKS)
 
 
 def plain(text: str, ascii: bool) -> str:

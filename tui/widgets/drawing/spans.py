@@ -33,30 +33,30 @@ def clip(row: Iterable[Span], width: int) -> Row:
     if type(row) is tuple and width_of(row) <= width and "" not in [text for text, _ in row]:
         return row  # fast path for rows that were already clipped
     kept: list[Span] = []
-    left = width
+    remaining = width
     for text, style in row:
         if not text:
             continue
-        if len(text) > left:
-            if left > 0:
-                kept.append((text[: left - 1] + ELLIPSIS, style))
+        if len(text) > remaining:
+            if remaining > 0:
+                kept.append((text[: remaining - 1] + ELLIPSIS, style))
             elif kept:
-                last, its_style = kept[-1]
-                kept[-1] = (last[:-1] + ELLIPSIS, its_style)
+                last, last_style = kept[-1]
+                kept[-1] = (last[:-1] + ELLIPSIS, last_style)
             break
         kept.append((text, style))
-        left -= len(text)
+        remaining -= len(text)
     return tuple(kept)
 
 
-def whole_clauses(text: str, room: int) -> str:
+def whole_clauses(text: str, available: int) -> str:
     """Truncate text at the end of a clause, since half a number misleads. Without one, leave the text to `clip`."""
-    if len(text) <= room:
+    if len(text) <= available:
         return text
     ends = [
-        found.start()
-        for found in _CLAUSE_END.finditer(text, 0, max(0, room))
-        if 2 * room // 3 <= found.start() <= room - 2
+        match.start()
+        for match in _CLAUSE_END.finditer(text, 0, max(0, available))
+        if 2 * available // 3 <= match.start() <= available - 2
     ]
     return f"{text[: ends[-1]]} {ELLIPSIS}" if ends else text
 
@@ -79,16 +79,16 @@ def wrapped(
     text: str, width: int, style: str, lead: str = "", lead_style: str = "dim", lines_max: int = 3
 ) -> list[Row]:
     """Wrap `text` after `lead` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
-    room = max(8, width - len(lead))
-    lines = _wrap_lines(text, room, lines_max)
+    available = max(8, width - len(lead))
+    lines = _wrap_lines(text, available, lines_max)
     first: Row = ((lead, lead_style), (lines[0], style))
     return [first, *(((" " * len(lead), ""), (line, style)) for line in lines[1:])]
 
 
 @lru_cache(maxsize=512)  # wrapping is slow, and the same text is shown in many frames
-def _wrap_lines(text: str, room: int, lines_max: int) -> tuple[str, ...]:
+def _wrap_lines(text: str, available: int, lines_max: int) -> tuple[str, ...]:
     joined = _WITHIN_NUMBER.sub("\N{NO-BREAK SPACE}", text)
-    lines = wrap_text(joined, room, max_lines=lines_max, placeholder=" " + ELLIPSIS)
+    lines = wrap_text(joined, available, max_lines=lines_max, placeholder=" " + ELLIPSIS)
     return tuple(line.replace("\N{NO-BREAK SPACE}", " ") for line in lines) or ("",)
 
 
@@ -181,12 +181,12 @@ def bar(share: float, cells: int, *, ascii: bool = False) -> str:
     return ("█" * full + (" ▏▎▍▌▋▊▉"[rest] if rest else "")).ljust(cells)
 
 
-def window_around(length: int, focus: int, room: int) -> range:
-    """Return at most `room` of `length` indexes, centred on `focus` as far as the ends allow."""
-    if length <= room or room <= 0:
-        return range(max(0, min(length, room)))
-    first = max(0, min(focus - room // 2, length - room))
-    return range(first, first + room)
+def window_around(length: int, focus: int, available: int) -> range:
+    """Return at most `available` of `length` indexes, centred on `focus` as far as the ends allow."""
+    if length <= available or available <= 0:
+        return range(max(0, min(length, available)))
+    first = max(0, min(focus - available // 2, length - available))
+    return range(first, first + available)
 
 
 def text_of(rows: list[Row]) -> str:

@@ -17,7 +17,7 @@ from tui.widgets.drawing.spans import duration
 DISK_BUSY_US: Micros = 50_000
 NOTABLE_LOSS = 0.05
 # Up to this many missing entries count as in flight.
-CATCHING_UP = 50
+IN_FLIGHT_ENTRIES_MAX = 50
 
 
 def process_cause(view: ClusterView, name: NodeId) -> str:
@@ -35,23 +35,27 @@ def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> 
     forward = links.get((source, target))
     reverse = links.get((target, source))
     if forward is not None and forward.cut:
-        both = reverse is not None and reverse.cut
+        is_two_way = reverse is not None and reverse.cut
         return (
-            f"partitioned (#{forward.lease})" if both else f"cannot receive from {source} (partition #{forward.lease})"
+            f"partitioned (#{forward.lease})"
+            if is_two_way
+            else f"cannot receive from {source} (partition #{forward.lease})"
         )
     if reverse is not None and reverse.cut:
         return f"cannot send to {source} (partition #{reverse.lease})"
-    return next((cause for link in (forward, reverse) if link is not None and (cause := _link_trouble(link))), "")
+    return next(
+        (cause for link in (forward, reverse) if link is not None and (cause := _describe_degraded_link(link))), ""
+    )
 
 
-def _link_trouble(link: LinkFault) -> str:
-    where = f"link {link.source}→{link.target}"
+def _describe_degraded_link(link: LinkFault) -> str:
+    link_name = f"link {link.source}→{link.target}"
     if link.delay_us or link.jitter_us:
-        return f"{where} delayed by {duration(link.delay_us)} (#{link.lease})"
+        return f"{link_name} delayed by {duration(link.delay_us)} (#{link.lease})"
     if link.loss >= NOTABLE_LOSS:
-        return f"{where} drops {link.loss:.0%} (#{link.lease})"
+        return f"{link_name} drops {link.loss:.0%} (#{link.lease})"
     if link.bytes_per_s:
-        return f"{where} throttled to {link.bytes_per_s} B/s (#{link.lease})"
+        return f"{link_name} throttled to {link.bytes_per_s} B/s (#{link.lease})"
     return ""
 
 
@@ -86,4 +90,4 @@ def lag_cause(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState
     if peer.state == "probe":
         return "probing for the last matching log entry"
     behind = leader.commit - peer.match_index
-    return f"catching up: {behind} committed entries behind" if behind > CATCHING_UP else ""
+    return f"catching up: {behind} committed entries behind" if behind > IN_FLIGHT_ENTRIES_MAX else ""

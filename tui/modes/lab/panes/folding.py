@@ -4,9 +4,9 @@ Invariants:
 - Similar lines differ only in the reporting node and in measurements, which are shown as a range. In a large cluster,
   they may also differ in the node that they are about.
 - No group spans a landmark (an operator action, a new leader, a check result), an opposite event (SUSPECT and CLEAR),
-  or a gap longer than `QUIET_US`.
+  or a gap longer than `GROUP_GAP_MAX_US`.
 - A group takes the position of its first line. No line is lost: the `times` add up to the number of input lines.
-- Groups are ordered by event time, except that an event reported `LATE_US` or more late stays in arrival order.
+- Groups are ordered by event time, except that an event reported `REORDER_MAX_US` or more late stays in arrival order.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import LANDMARKS, LogLine
 from tui.widgets.drawing.spans import duration
 
-QUIET_US: Micros = 1_000_000
-LATE_US: Micros = 100_000
-LONG_US: Micros = 1_000_000  # groups that span this long show their duration
+GROUP_GAP_MAX_US: Micros = 1_000_000
+REORDER_MAX_US: Micros = 100_000
+SHOW_DURATION_MIN_US: Micros = 1_000_000  # groups that span this long show their duration
 LARGE_CLUSTER_MIN = 16  # the minimum size of a large cluster
 # A line of the first kind ends the reporting node's open groups of the other kinds.
 _OPPOSITE_KINDS: dict[str, frozenset[str]] = {
@@ -60,7 +60,7 @@ class LineGroup(NamedTuple):
         if self.times == len(self.nodes):
             return ""
         span_us = self.last_us - self.first_us
-        return f" ×{self.times}" + (f", for {duration(span_us)}" if span_us >= LONG_US else "")
+        return f" ×{self.times}" + (f", for {duration(span_us)}" if span_us >= SHOW_DURATION_MIN_US else "")
 
 
 class _GroupBuilder:
@@ -71,17 +71,17 @@ class _GroupBuilder:
         self.nodes = {line.node: None}
         self.subjects = {subject: None}
         self.times = 1
-        self.least = list(measures)
-        self.most = list(measures)
+        self.minimums = list(measures)
+        self.maximums = list(measures)
 
     def add(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
         self.last = line
         self.nodes[line.node] = None
         self.subjects[subject] = None
         self.times += 1
-        for place, measure in enumerate(measures):
-            self.least[place] = min(self.least[place], measure, key=float)
-            self.most[place] = max(self.most[place], measure, key=float)
+        for index, measure in enumerate(measures):
+            self.minimums[index] = min(self.minimums[index], measure, key=float)
+            self.maximums[index] = max(self.maximums[index], measure, key=float)
 
     def result(self) -> LineGroup:
         first = self.first
@@ -90,8 +90,10 @@ class _GroupBuilder:
         )
 
     def _text(self) -> str:
-        spans = (low if low == high else f"{low}–{high}" for low, high in zip(self.least, self.most, strict=True))
-        text = _NUMBER.sub(lambda found: next(spans) if _is_measure(found, self.first) else found[0], self.first.text)
+        spans = (
+            low if low == high else f"{low}–{high}" for low, high in zip(self.minimums, self.maximums, strict=True)
+        )
+        text = _NUMBER.sub(lambda match: next(spans) if _is_measure(match, self.first) else match[0], self.first.text)
         others = len(self.subjects) - 1
         if not others:
             return text
@@ -99,15 +101,15 @@ class _GroupBuilder:
         return re.sub(rf"\b{re.escape(self.first.subject)}\b", lambda _: subjects, text, count=1)
 
 
-def group_lines(lines: Iterable[LogLine], *, crowd: bool = False) -> tuple[LineGroup, ...]:
-    """Group similar lines, oldest first. Set `crowd` for a cluster of at least `LARGE_CLUSTER_MIN` nodes."""
-    return _group_cached(tuple(lines), crowd)
+def group_lines(lines: Iterable[LogLine], *, is_large_cluster: bool = False) -> tuple[LineGroup, ...]:
+    """Group similar lines, oldest first. Set `is_large_cluster` for a cluster of at least `LARGE_CLUSTER_MIN` nodes."""
+    return _group_cached(tuple(lines), is_large_cluster)
 
 
 # Most frames have an unchanged log, and hashing it costs about 1% of grouping it.
 @lru_cache(maxsize=3)
 def _group_cached(lines: tuple[LogLine, ...], large_cluster: bool) -> tuple[LineGroup, ...]:
-    folds: list[_GroupBuilder] = []
+    builders: list[_GroupBuilder] = []
     open_groups: dict[tuple[str, int, str], _GroupBuilder] = {}
     for line in lines:
         pattern, subject, measures = _pattern_and_measures(line, large_cluster)
@@ -115,30 +117,30 @@ def _group_cached(lines: tuple[LogLine, ...], large_cluster: bool) -> tuple[Line
         open_group = open_groups.get(key)
         if line.kind in LANDMARKS:
             open_groups.clear()
-        elif open_group is not None and line.at_us - open_group.last.at_us <= QUIET_US:
+        elif open_group is not None and line.at_us - open_group.last.at_us <= GROUP_GAP_MAX_US:
             open_group.add(line, subject, measures)
             continue
         _close_opposite_groups(open_groups, line)
-        folds.append(_GroupBuilder(line, subject, measures))
+        builders.append(_GroupBuilder(line, subject, measures))
         if line.kind not in LANDMARKS:
-            open_groups[key] = folds[-1]
-    return tuple(_sort_by_event_time(fold.result() for fold in folds))
+            open_groups[key] = builders[-1]
+    return tuple(_sort_by_event_time(entry.result() for entry in builders))
 
 
 def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
-    """Sort groups by event time, moving none by `LATE_US` or more."""
+    """Sort groups by event time, moving none by `REORDER_MAX_US` or more."""
     ordered: list[LineGroup] = []
-    for fold in groups:
-        place = len(ordered)
-        while place and 0 < ordered[place - 1].first_us - fold.first_us < LATE_US:
-            place -= 1
-        ordered.insert(place, fold)
+    for entry in groups:
+        index = len(ordered)
+        while index and 0 < ordered[index - 1].first_us - entry.first_us < REORDER_MAX_US:
+            index -= 1
+        ordered.insert(index, entry)
     return ordered
 
 
 def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder], line: LogLine) -> None:
-    contrary = _OPPOSITE_KINDS.get(line.kind, frozenset())
-    for key in [key for key, fold in open_groups.items() if key[0] in contrary and line.node in fold.nodes]:
+    opposite_kinds = _OPPOSITE_KINDS.get(line.kind, frozenset())
+    for key in [key for key, entry in open_groups.items() if key[0] in opposite_kinds and line.node in entry.nodes]:
         del open_groups[key]
 
 
@@ -146,8 +148,8 @@ def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder
 def _pattern_and_measures(line: LogLine, large_cluster: bool) -> tuple[str, str, tuple[str, ...]]:
     """Return the text that similar lines share, the line's subject (in a large cluster only), and its measurements."""
     subject = line.subject if large_cluster else ""
-    measures = tuple(found[0] for found in _NUMBER.finditer(line.text) if _is_measure(found, line))
-    pattern = _NUMBER.sub(lambda found: _MEASURE_MARK if _is_measure(found, line) else found[0], line.text)
+    measures = tuple(match[0] for match in _NUMBER.finditer(line.text) if _is_measure(match, line))
+    pattern = _NUMBER.sub(lambda match: _MEASURE_MARK if _is_measure(match, line) else match[0], line.text)
     return re.sub(rf"\b{re.escape(subject)}\b", "", pattern, count=1) if subject else pattern, subject, measures
 
 

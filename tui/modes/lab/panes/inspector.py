@@ -25,7 +25,7 @@ from tui.widgets.drawing.spans import clip, clock, count, duration, fit, listed,
 from tui.widgets.log_cells import first_overwritten_index
 
 LABEL_CELLS = 11
-TWO_COLUMNS_FROM = 110
+TWO_COLUMNS_WIDTH_MIN = 110
 GUTTER = 2
 EVENTS_MAX = 30
 # A report older than this is shown with its age.
@@ -39,34 +39,34 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if node is None:
         return fit([[(f"Unknown node {state.cursor}.", "dim")]], width, height, ascii=ui.ascii)
     head = [_head(view, ui, node)]
-    if width >= TWO_COLUMNS_FROM:
+    if width >= TWO_COLUMNS_WIDTH_MIN:
         half = (width - GUTTER) // 2
-        left = [*_facts(view, node, half), ((" ", ""),), *_faults(view, node, half)]
-        right = _peers(view, ui, node)
+        left = [*_detail_rows(view, node, half), ((" ", ""),), *_fault_rows(view, node, half)]
+        right = _peer_rows(view, ui, node)
         if len(right) <= len(left):  # the events can use the full width
-            lines = [*_beside(left, right, half), *_events_of_node(view, node, width)]
+            lines = [*_join_columns(left, right, half), *_event_rows(view, node, width)]
         else:
-            lines = _beside([*left, *_events_of_node(view, node, half)], right, half)
+            lines = _join_columns([*left, *_event_rows(view, node, half)], right, half)
     else:
         lines = [
-            *_facts(view, node, width),
-            *_faults(view, node, width),
-            *_peers(view, ui, node),
-            *_events_of_node(view, node, width),
+            *_detail_rows(view, node, width),
+            *_fault_rows(view, node, width),
+            *_peer_rows(view, ui, node),
+            *_event_rows(view, node, width),
         ]
-    room = height - 1
-    start = min(max(0, ui.scroll), max(0, len(lines) - room))
-    shown = lines[start : start + room]
-    if start + room < len(lines) and shown:
-        shown[-1] = ((f"… {len(lines) - start - room + 1} more lines: ", "warn"), ("pgdn", "key"))
+    free_rows = height - 1
+    start = min(max(0, ui.scroll), max(0, len(lines) - free_rows))
+    shown = lines[start : start + free_rows]
+    if start + free_rows < len(lines) and shown:
+        shown[-1] = ((f"… {len(lines) - start - free_rows + 1} more lines: ", "warn"), ("pgdn", "key"))
     return fit([*head, *shown], width, height, ascii=ui.ascii)
 
 
-def _beside(left: list[Row], right: list[Row], half: int) -> list[Row]:
+def _join_columns(left: list[Row], right: list[Row], half: int) -> list[Row]:
     lines: list[Row] = []
-    for place in range(max(len(left), len(right))):
-        row = clip(left[place], half) if place < len(left) else ()
-        lines.append((*row, (" " * (half - width_of(row) + GUTTER), ""), *(right[place] if place < len(right) else ())))
+    for index in range(max(len(left), len(right))):
+        row = clip(left[index], half) if index < len(left) else ()
+        lines.append((*row, (" " * (half - width_of(row) + GUTTER), ""), *(right[index] if index < len(right) else ())))
     return lines
 
 
@@ -81,7 +81,7 @@ def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
     return spans
 
 
-def _fact(label: str, text: str, width: int, style: str = "") -> list[Row]:
+def _labelled_rows(label: str, text: str, width: int, style: str = "") -> list[Row]:
     """Return a label and its text, wrapped to at most three rows."""
     return wrapped(text, width, style, lead=f"{label:<{LABEL_CELLS}}", lead_style="axis", lines_max=3)
 
@@ -89,50 +89,50 @@ def _fact(label: str, text: str, width: int, style: str = "") -> list[Row]:
 # ---- facts --------------------------------------------------------------------------------------------------------
 
 
-def _facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _detail_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the labelled rows that describe a node's process, role, log, timer, disk, clock and traffic."""
-    lines = _process_facts(view, node, width)
+    lines = _process_rows(view, node, width)
     state = node.state
     if state is None:
-        return lines + _fact("role", "no report since the process started", width, "dim")
+        return lines + _labelled_rows("role", "no report since the process started", width, "dim")
     age = max(0, view.now_us - state.at_us)
     stale = age > STALE_US or node.process in ("paused", "down")
-    role_text, style = _own_belief(view, node, state)
-    lines += _fact("role", role_text + (f" (last report {duration(age)} ago)" if stale else ""), width, style)
+    role_text, style = _describe_role(view, node, state)
+    lines += _labelled_rows("role", role_text + (f" (last report {duration(age)} ago)" if stale else ""), width, style)
     if state.role != "observer":
-        lines += _fact("log", *_log(view, state, width))
-        lines += _fact("timer", *_timer(view, node, state, width))
+        lines += _labelled_rows("log", *_describe_log(view, state, width))
+        lines += _labelled_rows("timer", *_describe_timer(view, node, state, width))
         if state.proposals_waiting or state.reads_waiting:
             text = f"{count(state.proposals_waiting, 'write')} and {count(state.reads_waiting, 'read')} pending"
-            lines += _fact("clients", text, width)
-    lines += _fact("disk", *_disk(view, state, width))
-    lines += _fact("clock", *_clock(node, state, width))
-    lines += _fact("traffic", _traffic(state), width)
+            lines += _labelled_rows("clients", text, width)
+    lines += _labelled_rows("disk", *_describe_disk(view, state, width))
+    lines += _labelled_rows("clock", *_describe_clock(node, state, width))
+    lines += _labelled_rows("traffic", _describe_traffic(state), width)
     if node.complaints:
-        lines += _fact("warnings", f"{node.complaints}, latest: {node.last_complaint}", width, "warn")
+        lines += _labelled_rows("warnings", f"{node.complaints}, latest: {node.last_complaint}", width, "warn")
     if state.telemetry_lost:
-        lines += _fact("telemetry", f"{count(state.telemetry_lost, 'report')} lost", width, "warn")
+        lines += _labelled_rows("telemetry", f"{count(state.telemetry_lost, 'report')} lost", width, "warn")
     return lines
 
 
-def _process_facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _process_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     status = {"up": "running", "paused": "paused", "down": "down", "starting": "starting"}[node.process]
     since = f" for {duration(max(0, view.now_us - node.since_us))}" if node.since_us else ""
     pid = f", pid {node.pid}" if node.pid and node.process in ("up", "paused") else ""
     incarnation = f", incarnation {node.epoch}" if node.epoch > 1 else ""
     why = f": {node.why}" if node.why and node.process != "up" else ""
-    lines = _fact(
+    lines = _labelled_rows(
         "process", f"{status}{since}{pid}{incarnation}{why}", width, "good" if node.process == "up" else "warn"
     )
     if node.node in voters_of(view) and node.process == "up":
         reached = reachable_voters(view, blocked_links(view), node.node)
         quorum = quorum_size(view)
         text = f"{listed(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
-        lines += _fact("reaches", text, width, "" if len(reached) >= quorum else "bad")
+        lines += _labelled_rows("reaches", text, width, "" if len(reached) >= quorum else "bad")
     return lines
 
 
-def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[str, str]:
+def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> tuple[str, str]:
     """Describe the role that the node reports and whether it is stale. Return the text and its style."""
     if state.role == "observer":
         return "observer (gossip only)", ""
@@ -147,14 +147,17 @@ def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[st
         return f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good"
     follows = f"follows {state.leader}" if state.leader else "no known leader"
     behind = leader is not None and leader.term > state.term
-    late = f". Stale: {leader.node} is the leader in term {leader.term}" if behind and leader is not None else ""
+    stale_note = f". Stale: {leader.node} is the leader in term {leader.term}" if behind and leader is not None else ""
     role = "pre-candidate" if state.role == "precandidate" else state.role
-    return f"{role} in term {state.term}, {follows}, {vote}{late}", "warn" if late or not state.leader else ""
+    return (
+        f"{role} in term {state.term}, {follows}, {vote}{stale_note}",
+        "warn" if stale_note or not state.leader else "",
+    )
 
 
-def _log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
-    """Return the text, width and style of the `log` row, as arguments for `_fact`."""
-    open_entries = state.last_index - state.commit
+def _describe_log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
+    """Return the text, width and style of the `log` row, as arguments for `_labelled_rows`."""
+    uncommitted = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
     overwritten_from = first_overwritten_index(state, current_leader(view))
     if overwritten_from is not None:
@@ -164,72 +167,79 @@ def _log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str
             width,
             "bad",
         )
-    waits = f"; {count(open_entries, 'entry', 'entries')} not committed" if open_entries else ""
-    return text + waits, width, ""
+    uncommitted_note = f"; {count(uncommitted, 'entry', 'entries')} not committed" if uncommitted else ""
+    return text + uncommitted_note, width, ""
 
 
-def _timer(view: ClusterView, node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
+def _describe_timer(view: ClusterView, node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
     if node.process != "up":
         return "stopped: the process is not running", width, "dim"
     if state.role == "leader":
         if state.quorum_age_us < 0:
             return "no quorum contact yet", width, "warn"
-        good = has_quorum_contact(view, state)
-        return f"last quorum contact {duration(state.quorum_age_us)} ago", width, "" if good else "bad"
+        has_contact = has_quorum_contact(view, state)
+        return f"last quorum contact {duration(state.quorum_age_us)} ago", width, "" if has_contact else "bad"
     if state.election_in_us < 0:
         return "no election timer", width, "dim"
     return f"election timeout in {duration(state.election_in_us)}", width, ""
 
 
-def _disk(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
+def _describe_disk(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
     cause = disk_cause(view, state.node)
     busy = f"write pending for {duration(state.disk_busy_us)}" if state.disk_busy_us else "idle"
     median = f"{state.fsync_us} µs" if state.fsync_us < 10_000 else duration(state.fsync_us)
     return f"{busy}, fsync {median} (median)" + (f" · {cause}" if cause else ""), width, "bad" if cause else ""
 
 
-def _clock(node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
+def _describe_clock(node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
     skew = f"skew {'+' if state.skew_us > 0 else '−'}{duration(abs(state.skew_us))}" if state.skew_us else "no skew"
     stall = f", last stall {duration(node.frozen_us)}" if node.frozen_us else ""
     return skew + stall, width, "warn" if state.skew_us else ""
 
 
-def _traffic(state: NodeState) -> str:
+def _describe_traffic(state: NodeState) -> str:
     dropped = sum(number for _, number in state.dropped)
     lost = f", {dropped} dropped by faults" if dropped else ""
     return f"sent {state.sent}, received {state.received}{lost}; {state.gossip_rounds} gossip rounds"
 
 
-def _faults(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the active faults that target the node."""
     lines: list[Row] = []
     for number, active in sorted(view.faults.items(), reverse=True):
         if node.node in active.fault.targets:
             left = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
-            lines += _fact(f"fault #{number}", f"{display_command(active.fault.text)}, {left}", width, "warn")
+            lines += _labelled_rows(f"fault #{number}", f"{display_command(active.fault.text)}, {left}", width, "warn")
     return lines
 
 
 # ---- peers --------------------------------------------------------------------------------------------------------
 
 
-def _peers(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
+def _peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     """Return the peer table: φ in both directions, time until suspicion, round-trip time and dropped messages."""
-    own = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
+    own_beliefs = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
     rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
     states = states_of(view)
-    me = node.node
+    inspected = node.node
     lines: list[Row] = [
-        ((f"peer   {f'φ of {me}':>9}{f'φ by {me}':>9}  {'suspects in':>11}{'rtt':>8}{'dropped':>9}", "axis"),)
+        (
+            (
+                f"peer   {f'φ of {inspected}':>9}{f'φ by {inspected}':>9}  {'suspects in':>11}{'rtt':>8}{'dropped':>9}",
+                "axis",
+            ),
+        )
     ]
     for name in sorted_by_number(other for other in view.nodes if other != node.node):
-        theirs = _belief_about(view, name, me)
+        peer_belief = _belief_about(view, name, inspected)
         spans: list[Span] = [(f"{shape(states[name], ui.ascii)} {name:<5}", states[name])]
-        spans += [_phi(theirs, 8), _phi(own.get(name), 9)]
-        mine = own.get(name)
-        left = mine.countdown_us if mine is not None and mine.alive else -1
-        countdown = "suspected" if mine is not None and not mine.alive else duration(left) if left >= 0 else "–"
+        spans += [_phi(peer_belief, 8), _phi(own_beliefs.get(name), 9)]
+        own_belief = own_beliefs.get(name)
+        left = own_belief.countdown_us if own_belief is not None and own_belief.alive else -1
+        countdown = (
+            "suspected" if own_belief is not None and not own_belief.alive else duration(left) if left >= 0 else "–"
+        )
         spans.append((f"{countdown:>13}", "bad" if countdown == "suspected" else "dim"))
         spans.append((f"{_milliseconds(rtt.get(name)):>8}", ""))
         lost = dropped.get(name, 0)
@@ -263,18 +273,20 @@ def _mentions(line: LogLine, name: str) -> bool:
     return name in line.text and re.search(rf"\b{re.escape(name)}\b", line.text) is not None
 
 
-def _events_of_node(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+def _event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the node's own events and those that name it, newest first. Similar events share a row."""
-    zero = view.lab.at_us if view.lab is not None else 0
+    zero_us = view.lab.at_us if view.lab is not None else 0
     lines: list[Row] = [(("events, newest first", "axis"),)]
     related = group_lines(line for line in view.log if line.node == node.node or _mentions(line, node.node))
     for line in reversed(related[-EVENTS_MAX:]):
         reporters = [name for name in line.nodes if name]
-        who = (
+        prefix = (
             f"{listed(sorted_by_number(reporters), 4)}: "
             if reporters not in ([], [node.node]) and not line.fault
             else ""
         )
         kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
-        lines.append(clip(((f"{clock(line.first_us, zero)} ", "dim"), kind, (who + line.text + line.tail, "")), width))
+        lines.append(
+            clip(((f"{clock(line.first_us, zero_us)} ", "dim"), kind, (prefix + line.text + line.tail, "")), width)
+        )
     return lines if len(lines) > 1 else []

@@ -13,14 +13,15 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import clock
 
 # (start time, index among the lines with that time). A key stays valid while new events arrive.
-Key = tuple[Micros, int]
+LineKey = tuple[Micros, int]
 
 
 def filtered_lines(view: ClusterView, ui: UiState) -> tuple[LineGroup, ...]:
     """Return the grouped lines that match the filter, oldest first."""
-    wanted = line_filter(view, ui)
+    matches = line_filter(view, ui)
     return group_lines(
-        view.log if not ui.filter.split() else filter(wanted, view.log), crowd=len(view.nodes) >= LARGE_CLUSTER_MIN
+        view.log if not ui.filter.split() else filter(matches, view.log),
+        is_large_cluster=len(view.nodes) >= LARGE_CLUSTER_MIN,
     )
 
 
@@ -29,16 +30,16 @@ def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
     words = ui.filter.lower().split()
     zero_us = view.lab.at_us if view.lab is not None else 0
 
-    def wanted(line: LogLine) -> bool:
+    def matches(line: LogLine) -> bool:
         tags = f"{line.kind} {display_tag(line.kind)}"
         text = f"{clock(line.at_us, zero_us)} {line.node} {tags} {line.text} #{line.fault}".lower()
         return all(word in text for word in words)
 
-    return wanted
+    return matches
 
 
-def line_keys(lines: Sequence[LineGroup]) -> list[Key]:
-    """Return the `Key` of each line."""
+def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
+    """Return the `LineKey` of each line."""
     occurrences = Counter[Micros]()
     keys = []
     for line in lines:
@@ -55,10 +56,10 @@ def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
     keys = line_keys(lines)
     if state.line in keys:
         return keys.index(state.line)
-    return max((place for place, key in enumerate(keys) if key <= state.line), default=0)
+    return max((index for index, key in enumerate(keys) if key <= state.line), default=0)
 
 
-def line_moved_to(lines: Sequence[LineGroup], ui: UiState, by: int) -> Key | None:
+def key_after_move(lines: Sequence[LineGroup], ui: UiState, by: int) -> LineKey | None:
     """Return the key of the line `by` places further, or None past the newest line, where following resumes."""
-    place = (len(lines) if ui.follow else selected_index(lines, ui)) + by
-    return line_keys(lines)[max(0, place)] if place < len(lines) else None
+    index = (len(lines) if ui.follow else selected_index(lines, ui)) + by
+    return line_keys(lines)[max(0, index)] if index < len(lines) else None

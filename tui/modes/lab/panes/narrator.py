@@ -42,18 +42,18 @@ class Hint(NamedTuple):
     """A suggested next step.
 
     `key` is the wording for the dashboard ("" if the footer suffices), and `command` is the wording for plain-text
-    mode. `looks` is set if the step is read-only.
+    mode. `is_read_only` is set if the step is read-only.
     """
 
     key: str
     command: str
-    looks: bool = False
+    is_read_only: bool = False
 
 
 DISK_STUCK_US = 300_000
 CATCHING_UP_ENTRIES = 10
 
-VIOLATED = {
+VIOLATION_HEADLINES = {
     "linearizable": "The client history is not linearizable",
     "acked": "Data loss",
     "expectations": "Expectation failed",
@@ -76,13 +76,13 @@ EFFECT_OF_FAULT = {
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the sentence and its hint. In presentation mode, add any recent leader change."""
     (text, style), hint = sentence_and_hint(view)
-    if hint is not None and hint.key and (hint.looks or not ui.observer):
+    if hint is not None and hint.key and (hint.is_read_only or not ui.observer):
         text = f"{text} {hint.key}"
     rows = wrapped_sentence(text, style, ui, width, height)
-    if ui.presenting and (past := just_now(view)):  # the status row, which normally has this, shows the pressed keys
+    if ui.presenting and (recent := just_now(view)):  # the status row, which normally has this, shows the pressed keys
         forms = [
             wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height)
-            for text in (past, just_now(view, brief=True))
+            for text in (recent, just_now(view, brief=True))
         ]
         rows += next((form for form in forms if len(rows) + len(form) <= height), [])
     return fit(rows, width, height)
@@ -135,7 +135,7 @@ def _check_violated(view: ClusterView) -> Sentence | None:
     )
     if not violated:
         return None
-    headline = VIOLATED.get(violated[0].light, f"Invariant violated ({display_check(violated[0].light)})")
+    headline = VIOLATION_HEADLINES.get(violated[0].light, f"Invariant violated ({display_check(violated[0].light)})")
     return f"{headline}: {describe_check(violated[0])}", "bad"
 
 
@@ -148,8 +148,8 @@ def _lab_frozen(view: ClusterView) -> Sentence | None:
 
 
 def _starting(view: ClusterView) -> Sentence | None:
-    begun = view.lab is not None and any(node.state for node in view.nodes.values())
-    return None if begun else ("The nodes are starting.", "dim")
+    has_started = view.lab is not None and any(node.state for node in view.nodes.values())
+    return None if has_started else ("The nodes are starting.", "dim")
 
 
 def _too_few_voters(view: ClusterView) -> Sentence | None:
@@ -169,19 +169,19 @@ def _too_few_voters(view: ClusterView) -> Sentence | None:
 def _leaderless(view: ClusterView) -> Sentence | None:
     if current_leader(view) is not None:
         return None
-    together = len(largest_voter_group(view, blocked_links(view)))
+    connected = len(largest_voter_group(view, blocked_links(view)))
     needed = quorum_size(view)
-    if together < needed:
+    if connected < needed:
         return (
-            f"No leader can be elected: the largest connected group has {count(together, 'voter')}, "
+            f"No leader can be elected: the largest connected group has {count(connected, 'voter')}, "
             f"and quorum is {needed}.",
             "bad",
         )
-    storing = sum(can_store(view, voter) for voter in largest_voter_group(view, blocked_links(view)))
-    if storing < needed:
-        able = f"only {storing}" if storing else "none"
+    writable = sum(can_store(view, voter) for voter in largest_voter_group(view, blocked_links(view)))
+    if writable < needed:
+        writable_text = f"only {writable}" if writable else "none"
         return (
-            f"No leader can be elected: {able} of {together} voters can write their vote to disk, "
+            f"No leader can be elected: {writable_text} of {connected} voters can write their vote to disk, "
             f"and quorum is {needed}.",
             "bad",
         )
@@ -190,20 +190,20 @@ def _leaderless(view: ClusterView) -> Sentence | None:
 
 def _no_write_commits(view: ClusterView) -> Sentence | None:
     """Report a leader that has quorum contact but cannot persist writes."""
-    stuck = next((quorum for quorum in quorum_statuses(view) if quorum.word == NO_WRITES), None)
-    if stuck is None:
+    blocked_quorum = next((quorum for quorum in quorum_statuses(view) if quorum.word == NO_WRITES), None)
+    if blocked_quorum is None:
         return None
-    leader = view.nodes[stuck.leader].state
+    leader = view.nodes[blocked_quorum.leader].state
     pending = leader.last_index - leader.commit if leader is not None else 0
-    wait = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
-    stalled = f"Writes are stalled under leader {stuck.leader}: {stuck.why}."
-    if stuck.count < quorum_size(view):
+    pending_note = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
+    stalled = f"Writes are stalled under leader {blocked_quorum.leader}: {blocked_quorum.why}."
+    if blocked_quorum.count < quorum_size(view):
         return (
-            f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, "
-            f"{quorum_size(view)} needed.{wait}",
+            f"{stalled} {blocked_quorum.count} of {len(voters_of(view))} voters can write to disk, "
+            f"{quorum_size(view)} needed.{pending_note}",
             "bad",
         )
-    return f"{stalled}{wait}", "bad"
+    return f"{stalled}{pending_note}", "bad"
 
 
 def _stale_leader(view: ClusterView) -> Sentence | None:
@@ -263,12 +263,13 @@ def _network_partitioned(view: ClusterView) -> Sentence | None:
 
 
 def _describe_partial_partition(view: ClusterView, leader: NodeState, links: int) -> Sentence:
-    what = f"{links} one-way links are blocked"
+    blocked_text = f"{links} one-way links are blocked"
     if links == 1:
         ((source, target),) = blocked_links(view)
-        what = f"messages from {source} to {target} are dropped"
+        blocked_text = f"messages from {source} to {target} are dropped"
     return (
-        f"Partial partition: {what}, but no node is isolated. {leader.node} is the leader in term {leader.term}.",
+        f"Partial partition: {blocked_text}, but no node is isolated. "
+        f"{leader.node} is the leader in term {leader.term}.",
         "warn",
     )
 
@@ -289,10 +290,10 @@ def _nodes_down(view: ClusterView) -> Sentence | None:
     if not down:
         return None
     verb = "is" if len(down) == 1 else "are"
-    return f"{listed(down)} {verb} down{_cause_from_outside(view, down)}. {_fault_tolerance(view)}", "warn"
+    return f"{listed(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_fault_tolerance(view)}", "warn"
 
 
-def _cause_from_outside(view: ClusterView, down: list[NodeId]) -> str:
+def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
     """Return why a single node exited without an injected fault, such as " (SIGKILL from outside)", or ""."""
     node = view.nodes[down[0]]
     exit = next((exit for exit in reversed(view.exits) if (exit.process, exit.how) == (node.node, node.why)), None)
@@ -325,8 +326,8 @@ def _catching_up(view: ClusterView) -> Sentence | None:
     leader = _leader(view)
     worst, lag = _furthest_behind(view)
     # Reports can be a second old, so ignore a lag of less than one second of writes.
-    a_second = view.series[-1].commit_per_s if view.series else 0.0
-    if lag < max(CATCHING_UP_ENTRIES, a_second):
+    commits_per_s = view.series[-1].commit_per_s if view.series else 0.0
+    if lag < max(CATCHING_UP_ENTRIES, commits_per_s):
         return None
     return (
         f"No active faults. {worst} is catching up: {lag} entries behind leader {leader.node} (term {leader.term}).",
@@ -373,9 +374,9 @@ RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
 )
 HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
     _lab_frozen: Hint("Press f to resume.", "Type resume to continue."),
-    _no_write_commits: Hint("Press 2 for details.", "Type why for details.", looks=True),
+    _no_write_commits: Hint("Press 2 for details.", "Type why for details.", is_read_only=True),
     _too_few_voters: Hint("", "Type nodes to list the nodes, or restart all to restart those that are down."),
-    _leaderless: Hint("", "Type why for details.", looks=True),
+    _leaderless: Hint("", "Type why for details.", is_read_only=True),
     _network_partitioned: Hint("", "Type heal to end the partition."),
     _nodes_paused: Hint("", "Type heal to end the pause."),
     _nodes_down: Hint("Press r to restart.", "Type restart all to restart the nodes that are down."),
@@ -415,7 +416,7 @@ def _fault_tolerance(view: ClusterView) -> str:
     voters = voters_of(view)
     up = sum(1 for voter in voters if is_running(view.nodes[voter]))
     spare = up - quorum_size(view)
-    left = (
+    tolerance = (
         "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
     )
-    return f"{up} of {len(voters)} voters are running: {left}."
+    return f"{up} of {len(voters)} voters are running: {tolerance}."

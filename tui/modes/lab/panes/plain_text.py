@@ -55,9 +55,9 @@ def plain(text: str) -> str:
     for pattern, spoken in _SPOKEN_SYMBOLS:
         text = pattern.sub(spoken, text)
     text = _CLOCK.sub(
-        lambda found: f"{f'{int(found[1])} h ' if found[1] else ''}{int(found[2])} min {int(found[3])} s", text
+        lambda match: f"{f'{int(match[1])} h ' if match[1] else ''}{int(match[2])} min {int(match[3])} s", text
     )
-    return _AMOUNT.sub(lambda found: f"{found[1]} {_UNITS[found[2]]}{'' if found[1] == '1' else 's'}", text).strip()
+    return _AMOUNT.sub(lambda match: f"{match[1]} {_UNITS[match[2]]}{'' if match[1] == '1' else 's'}", text).strip()
 
 
 def with_full_stop(text: str) -> str:
@@ -74,14 +74,14 @@ def describe_status(view: ClusterView) -> list[str]:
     running = sum(node.process == "up" for node in view.nodes.values())
     commit = max((node.state.commit for node in view.nodes.values() if node.state is not None), default=0)
     lines.append(f"{running} of {count(len(view.nodes), 'node')} running. The commit index is {commit}.")
-    return [plain(line) for line in [*lines, *_active_fault_summary(view), _verdict_sentence(view)]]
+    return [plain(line) for line in [*lines, *_active_fault_summary(view), _describe_checks(view)]]
 
 
 def _active_fault_summary(view: ClusterView) -> list[str]:
     return [f"{count(len(view.faults), 'active fault')}. Type faults for details."] if view.faults else []
 
 
-def _verdict_sentence(view: ClusterView) -> str:
+def _describe_checks(view: ClusterView) -> str:
     states = [check.state for check in view.lights.values()]
     if not states:
         return "No check results yet."
@@ -113,27 +113,30 @@ def nodes(view: ClusterView) -> list[str]:
 
 def node(view: ClusterView, name: NodeId) -> str:
     """Describe a node's role, progress and problems."""
-    known = view.nodes[name]
+    node_view = view.nodes[name]
     state = states_of(view)[name]
-    own = known.state
-    side = f", on side {side_letter(known.side)}" if is_partitioned(view) else ""
-    voter = "" if name in voters_of(view) else ", non-voting"
-    if known.process != "up" or own is None:
-        verb = "has been" if known.process in ("down", "paused") else "is"
-        reason = f": {known.why}" if known.process == "down" and known.why else ""
-        return f"{name} {verb} {process_cause(view, name) or 'starting'}{side}{voter}{reason}."
+    report = node_view.state
+    side = f", on side {side_letter(node_view.side)}" if is_partitioned(view) else ""
+    voter_note = "" if name in voters_of(view) else ", non-voting"
+    if node_view.process != "up" or report is None:
+        verb = "has been" if node_view.process in ("down", "paused") else "is"
+        reason = f": {node_view.why}" if node_view.process == "down" and node_view.why else ""
+        return f"{name} {verb} {process_cause(view, name) or 'starting'}{side}{voter_note}{reason}."
     role_text = {
-        "leader": f"is the leader in term {own.term}",
-        "stale": f"is a stale leader from term {own.term}",
-        "candidate": f"is a {state_name(known, state)} in term {own.term}",
+        "leader": f"is the leader in term {report.term}",
+        "stale": f"is a stale leader from term {report.term}",
+        "candidate": f"is a {state_name(node_view, state)} in term {report.term}",
     }.get(
-        state, f"follows {own.leader} in term {own.term}" if own.leader else f"has no known leader in term {own.term}"
+        state,
+        f"follows {report.leader} in term {report.term}"
+        if report.leader
+        else f"has no known leader in term {report.term}",
     )
-    suspects = [belief.node for belief in own.beliefs if not belief.alive]
-    more = [f"has committed up to entry {own.commit}"] if not voter else []
-    more += [f"suspects {listed(suspects)}"] if suspects else []
+    suspects = [belief.node for belief in report.beliefs if not belief.alive]
+    details = [f"has committed up to entry {report.commit}"] if not voter_note else []
+    details += [f"suspects {listed(suspects)}"] if suspects else []
     disk = disk_cause(view, name)
-    return f"{listed([f'{name} {role_text}{side}{voter}', *more])}.{f' Its {disk}.' if disk else ''}"
+    return f"{listed([f'{name} {role_text}{side}{voter_note}', *details])}.{f' Its {disk}.' if disk else ''}"
 
 
 def faults(view: ClusterView) -> list[str]:
@@ -142,15 +145,15 @@ def faults(view: ClusterView) -> list[str]:
         return ["No active faults."]
     lines = []
     for number, active in sorted(view.faults.items()):
-        left = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
-        lines.append(plain(f"Fault {number}: {display_command(active.fault.text)}, {left}."))
+        remaining = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
+        lines.append(plain(f"Fault {number}: {display_command(active.fault.text)}, {remaining}."))
     return lines
 
 
 def describe_events(view: ClusterView) -> list[str]:
     """List the most recent events, oldest first, with similar events grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
-    lines = group_lines(view.log, crowd=len(view.nodes) >= LARGE_CLUSTER_MIN)[-EVENTS_MAX:]
+    lines = group_lines(view.log, is_large_cluster=len(view.nodes) >= LARGE_CLUSTER_MIN)[-EVENTS_MAX:]
     return [plain(f"At {duration(line.first_us - zero_us)}, {_describe_event(line)}.") for line in lines]
 
 

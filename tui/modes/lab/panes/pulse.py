@@ -9,13 +9,13 @@ from cluster.core.types import NodeId
 from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter
-from tui.modes.lab.panes.suspicion import most_suspected, reports
+from tui.modes.lab.panes.suspicion import current_reports, most_suspected
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import fit, width_of
 
 # The style of each quorum status.
-VERDICTS = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
+QUORUM_STYLES = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
 SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 
 
@@ -28,15 +28,15 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     ):
         if number:
             spans.append((" ╳╳ " if not ui.ascii else " XX ", "bad"))
-        spans += _side(view, ui, states, number, side, quorum)
-    for forms in _facts(view, ui):
+        spans += _side_spans(view, ui, states, number, side, quorum)
+    for forms in _metric_forms(view, ui):
         part = next((form for form in forms if width_of(spans) + 3 + width_of(form) <= width), None)
         if part:
             spans += [(" · " if not ui.ascii else " - ", "faint"), *part]
     return fit([spans], width, height)
 
 
-def _side(
+def _side_spans(
     view: ClusterView,
     ui: UiState,
     states: dict[NodeId, str],
@@ -48,8 +48,8 @@ def _side(
     spans: list[Span] = []
     if is_partitioned(view):
         spans.append((f"{side_letter(number)} ", f"{side_style(number)}+bold"))
-    spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.word, VERDICTS[quorum.word])]
-    spans += [(f", {quorum.why}", VERDICTS[quorum.word])] if quorum.why and not is_partitioned(view) else []
+    spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.word, QUORUM_STYLES[quorum.word])]
+    spans += [(f", {quorum.why}", QUORUM_STYLES[quorum.word])] if quorum.why and not is_partitioned(view) else []
     spans.append((" [", "faint"))
     order = [n for n in side if n in voters] + [n for n in side if n not in voters]
     spans += [(shape(states[node], ui.ascii), states[node]) for node in order if node in states]
@@ -60,14 +60,14 @@ def side_style(side: int) -> str:
     return SIDE_STYLES[min(side, len(SIDE_STYLES) - 1)]
 
 
-def most_suspect(view: ClusterView) -> tuple[int, NodeId, NodeId]:
+def highest_suspicion(view: ClusterView) -> tuple[int, NodeId, NodeId]:
     """Return (φ in tenths, observer, subject) for the highest suspicion by a running node, or (0, "", "")."""
-    best = (0, "", "")
-    for state in reports(view):
+    highest = (0, "", "")
+    for state in current_reports(view):
         tenths, subject = most_suspected(state)
-        if tenths > best[0]:
-            best = (tenths, state.node, subject)
-    return best
+        if tenths > highest[0]:
+            highest = (tenths, state.node, subject)
+    return highest
 
 
 def phi_text(tenths: int) -> str:
@@ -77,11 +77,11 @@ def phi_text(tenths: int) -> str:
     return f"{tenths / 10:.1f}" if tenths < 100 else f"{tenths // 10}" if tenths < 990 else "99+"
 
 
-def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
+def _metric_forms(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
     """Return the metrics in order of importance, each as a list of forms from longest to shortest."""
     commit = max((n.state.commit for n in view.nodes.values() if n.state is not None), default=0)
     rate = view.series[-1].commit_per_s if view.series else 0.0
-    tenths, observer, subject = most_suspect(view)
+    tenths, observer, subject = highest_suspicion(view)
     threshold = view.lab.threshold if view.lab else 8.0
     arrow = "→" if not ui.ascii else ">"
     phi = f"{'φ' if not ui.ascii else 'phi'} {phi_text(tenths)}"

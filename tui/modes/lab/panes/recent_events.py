@@ -20,8 +20,8 @@ def just_now(view: ClusterView, *, brief: bool = False) -> str:
     """
     if view.closed:
         return ""
-    moments = [moment for old, new in pairwise(view.reigns[-8:]) for moment in _gap_or_overlap(view, old, new)]
-    at_us, event, ending = max(moments, default=(0, "", ""))
+    incidents = [incident for old, new in pairwise(view.reigns[-8:]) for incident in _gap_or_overlap(view, old, new)]
+    at_us, event, ending = max(incidents, default=(0, "", ""))
     if not (event and 0 <= view.now_us - at_us < SHOWN_FOR_US):
         return ""
     return event if brief else f"{event}; {ending}"
@@ -33,7 +33,7 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
         return [
             (
                 new.began_us,
-                f"no leader for {_time_in_lab(view, old.ended_us, new.began_us)}",
+                f"no leader for {_format_lab_duration(view, old.ended_us, new.began_us)}",
                 f"{new.node} elected in term {new.term}",
             )
         ]
@@ -46,7 +46,7 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
                     f"{old.node} resumed and stepped down: {old.why}",
                 )
             ]
-        overlap = _time_in_lab(view, new.began_us, old.resigned_us)
+        overlap = _format_lab_duration(view, new.began_us, old.resigned_us)
         return [
             (
                 old.resigned_us,
@@ -57,5 +57,5 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
     return []
 
 
-def _time_in_lab(view: ClusterView, since_us: Micros, until_us: Micros) -> str:
+def _format_lab_duration(view: ClusterView, since_us: Micros, until_us: Micros) -> str:
     return duration(lab_us(view, until_us) - lab_us(view, since_us)) + (" of lab time" if view.plan.pace < 1 else "")

@@ -17,8 +17,11 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return the targets, last command and undo action, or a getting-started hint for a new user."""
     state = ui.of(LabState)
     if ui.newcomer and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
-        return [_first_steps(width)]
-    spans: list[Span] = [(" target ", "dim"), (_first_names(targets(view, ui)), "marked" if state.marked else "text")]
+        return [_getting_started_hint(width)]
+    spans: list[Span] = [
+        (" target ", "dim"),
+        (_abbreviate_nodes(targets(view, ui)), "marked" if state.marked else "text"),
+    ]
     spans.append((f" ({len(state.marked)} marked)" if state.marked else "", "dim"))
     if ui.observer:
         spans = [(" observer (read-only)", "dim")]
@@ -26,10 +29,10 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
     if ui.filter:
         spans += [("   filter ", "dim"), (ui.filter, "accent")]
-    if past := just_now(view):
+    if recent := just_now(view):
         spans.append(("   just now ", "dim"))
-        room = width - sum(len(text) for text, _ in spans)
-        return [clip((*spans, (past if len(past) <= room else just_now(view, brief=True), "accent")), width)]
+        free_cells = width - sum(len(text) for text, _ in spans)
+        return [clip((*spans, (recent if len(recent) <= free_cells else just_now(view, brief=True), "accent")), width)]
     if ui.last:
         spans += [(LAST_LABEL, "dim"), (ui.last.text, "warn" if ui.last.failed else "text")]
     if state.undo and not ui.observer:
@@ -38,7 +41,7 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     return [clip(tuple(spans), width)]
 
 
-def _first_steps(width: int) -> Row:
+def _getting_started_hint(width: int) -> Row:
     begin: Row = (
         (" New here? ", "accent"),
         ("p", "key"),
@@ -50,6 +53,6 @@ def _first_steps(width: int) -> Row:
     return (*begin, *more) if sum(len(text) for text, _ in (*begin, *more)) <= width else clip(begin, width)
 
 
-def _first_names(nodes: tuple[str, ...]) -> str:
+def _abbreviate_nodes(nodes: tuple[str, ...]) -> str:
     shown = " ".join(nodes[:NAMES_MAX])
     return f"{shown} +{len(nodes) - NAMES_MAX}" if len(nodes) > NAMES_MAX else shown or "–"

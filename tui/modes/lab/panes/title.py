@@ -18,11 +18,11 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the title row: the status parts that fit on the left, and the tabs on the right."""
     left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
     right = tab_spans(ui, width)
-    between = " │ " if not ui.ascii else " | "
-    room = width - width_of(right) - 1 + len(between)  # the first part has no separator
-    shown = _fitting(_parts(view, ui), room - width_of(left), len(between))
+    separator = " │ " if not ui.ascii else " | "
+    free_cells = width - width_of(right) - 1 + len(separator)  # the first part has no separator
+    shown = _fit_parts(_parts(view, ui), free_cells - width_of(left), len(separator))
     for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
-        left += [(between, "line"), *spans] if number else spans
+        left += [(separator, "line"), *spans] if number else spans
     gap = max(1, width - width_of(left) - width_of(right))
     return fit([[*left, (" " * gap, ""), *right]], width, height)
 
@@ -32,18 +32,18 @@ Part = tuple[int, int, *tuple[list[Span], ...]]
 ESSENTIAL_PRIORITY = 3  # parts up to this priority are essential
 
 
-def _fitting(parts: list[Part], free: int, between: int) -> list[tuple[int, list[Span]]]:
+def _fit_parts(parts: list[Part], free: int, separator: int) -> list[tuple[int, list[Span]]]:
     """Return (place, spans) for the parts that fit. A long form never displaces an essential part."""
     ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
-    reserved = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
+    reserved = sum(separator + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
     shown: list[tuple[int, list[Span]]] = []
-    for priority, place, forms in ordered:
-        reserved -= between + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY else 0
-        form = next((form for form in forms if between + width_of(form) + reserved <= free), forms[-1])
-        if between + width_of(form) > free:
+    for priority, position, forms in ordered:
+        reserved -= separator + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY else 0
+        form = next((form for form in forms if separator + width_of(form) + reserved <= free), forms[-1])
+        if separator + width_of(form) > free:
             break
-        shown.append((place, form))
-        free -= between + width_of(form)
+        shown.append((position, form))
+        free -= separator + width_of(form)
     return shown
 
 
@@ -51,7 +51,7 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
     lab = view.lab
     faults = len(view.faults)
     parts: list[Part] = [
-        (0, 0, _mode(view, ui)),
+        (0, 0, _mode_spans(view, ui)),
         (1, 4, [(count(faults, "fault") if faults else "no faults", "warn" if faults else "dim")]),
         (4, -1, [("faultline", "title")]),
         (5, 5, [(count(len(view.nodes), "node"), "dim")]),
@@ -78,22 +78,22 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
     return parts
 
 
-def _mode(view: ClusterView, ui: UiState) -> list[Span]:
-    zero = view.lab.at_us if view.lab else 0
-    at = f"t+{clock(view.now_us, zero)}"
+def _mode_spans(view: ClusterView, ui: UiState) -> list[Span]:
+    start_us = view.lab.at_us if view.lab else 0
+    time_text = f"t+{clock(view.now_us, start_us)}"
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
         speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
         lab_status = (
             ", lab stopped" if view.closed else f", frozen {_whole_seconds(view.stood_us)}" if view.frozen else ""
         )
-        return [("REPLAY", "badge"), (f" {at}{' paused' if ui.paused else speed}", ""), (lab_status, "warn")]
+        return [("REPLAY", "badge"), (f" {time_text}{' paused' if ui.paused else speed}", ""), (lab_status, "warn")]
     if view.closed:
-        return [("STOPPED", "badge.bad"), (f" {at}", "")]
+        return [("STOPPED", "badge.bad"), (f" {time_text}", "")]
     if view.frozen:
-        return [("FROZEN", "badge.warn"), (f" {_whole_seconds(view.stood_us)} at {at}", "")]
+        return [("FROZEN", "badge.warn"), (f" {_whole_seconds(view.stood_us)} at {time_text}", "")]
     if view.until:
-        return [(f"UNTIL {view.until.rpartition(' ')[2].upper()}", "badge.warn"), (f" {at}", "")]
-    return [("LIVE", "badge"), (f" {at}", "")]
+        return [(f"UNTIL {view.until.rpartition(' ')[2].upper()}", "badge.warn"), (f" {time_text}", "")]
+    return [("LIVE", "badge"), (f" {time_text}", "")]
 
 
 def _whole_seconds(span_us: Micros) -> str:

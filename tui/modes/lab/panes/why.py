@@ -28,7 +28,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, listed, whole_paragraphs, wrapped
 
 # Older vote rejections are no longer relevant.
-REFUSAL_AGE_MAX_US = 60_000_000
+REJECTION_AGE_MAX_US = 60_000_000
 REJECTIONS_MAX = 6
 Line = tuple[str, str]  # text, style
 
@@ -53,21 +53,21 @@ def blocks(view: ClusterView) -> list[list[Line]]:
         if block
     ]
     rejections = vote_rejections(view)
-    first = problems or [[(_describe_healthy(view, refused=bool(rejections)), "good")]]
+    first = problems or [[(_describe_healthy(view, has_rejections=bool(rejections)), "good")]]
     return [*first, rejections] if rejections else first
 
 
-def _describe_healthy(view: ClusterView, *, refused: bool) -> str:
+def _describe_healthy(view: ClusterView, *, has_rejections: bool) -> str:
     leader = current_leader(view)
     assert leader is not None, "without a leader there is a block to show"
     voters = voters_of(view)
     running = [v for v in voters if not process_cause(view, v)]
     waiting = leader.last_index - leader.commit
-    coming = f" ({waiting} more in flight)" if waiting > 0 else ""
-    ending = "." if refused else ". No votes were rejected in the last minute."
+    in_flight_note = f" ({waiting} more in flight)" if waiting > 0 else ""
+    ending = "." if has_rejections else ". No votes were rejected in the last minute."
     return (
         f"No problems: {leader.node} is the leader in term {leader.term}, {len(running)} of {len(voters)} voters "
-        f"are running, and the commit index is {leader.commit}{coming}{ending}"
+        f"are running, and the commit index is {leader.commit}{in_flight_note}{ending}"
     )
 
 
@@ -80,18 +80,20 @@ def leadership(view: ClusterView) -> list[Line]:
     blocked = blocked_links(view)
     if leader is not None and has_quorum_contact(view, leader):
         return []
-    lines: list[Line] = [(_question(view, leader), "bad")]
+    lines: list[Line] = [(_leadership_question(view, leader), "bad")]
     lines += [(text, "") for text in _unavailable_voters(view)]
     group = largest_voter_group(view, blocked)
     quorum = quorum_size(view)
     total = len(voters_of(view))
     if len(group) < quorum:
-        lines.append((_short_of_quorum(view, group, quorum, total), "bad"))
+        lines.append((_describe_missing_quorum(view, group, quorum, total), "bad"))
         return lines
-    storing = [voter for voter in group if can_store(view, voter)]
-    if len(storing) < quorum:
-        who = f"only {listed(storing)} can write to disk" if storing else "no reachable voter can write to disk"
-        lines.append((f"Votes must be persisted, but {who}, and {quorum} of {total} are needed.", "bad"))
+    writable = [voter for voter in group if can_store(view, voter)]
+    if len(writable) < quorum:
+        writable_text = (
+            f"only {listed(writable)} can write to disk" if writable else "no reachable voter can write to disk"
+        )
+        lines.append((f"Votes must be persisted, but {writable_text}, and {quorum} of {total} are needed.", "bad"))
         return lines
     names = listed(group)
     if leader is not None and leader.node not in group:
@@ -105,11 +107,11 @@ def leadership(view: ClusterView) -> list[Line]:
         lines.append(
             (f"{names} can elect a leader: {len(group)} of {total} voters are connected, {quorum} needed.", "")
         )
-    lines += _campaign(view, group)
+    lines += _describe_candidates(view, group)
     return lines
 
 
-def _question(view: ClusterView, leader: NodeState | None) -> str:
+def _leadership_question(view: ClusterView, leader: NodeState | None) -> str:
     if leader is None and not view.reigns:
         since = view.now_us - (view.lab.at_us if view.lab else view.now_us)
         return f"Why is there no leader yet? The lab started {duration(since)} ago."
@@ -131,17 +133,17 @@ def _unavailable_voters(view: ClusterView) -> list[str]:
     voters = voters_of(view)
     if all(view.nodes[v].process == "starting" for v in voters):
         return ["All voters are still starting."]
-    gone = [(v, process_cause(view, v)) for v in voters]
+    process_causes = [(v, process_cause(view, v)) for v in voters]
     texts = [
         f"{v} is {cause}" if view.nodes[v].process == "starting" else f"{v} has been {cause}"
-        for v, cause in gone
+        for v, cause in process_causes
         if cause
     ]
     texts += [f"{v}'s {cause}" for v, cause in ((v, disk_cause(view, v)) for v in voters) if cause]
     return [listed(texts, 8) + "."] if texts else []
 
 
-def _short_of_quorum(view: ClusterView, group: list[NodeId], quorum: int, total: int) -> str:
+def _describe_missing_quorum(view: ClusterView, group: list[NodeId], quorum: int, total: int) -> str:
     needed = f"{quorum} of {total} are needed"
     if not group:
         return f"No voter is running yet; {needed}." if not view.reigns else f"No voter is running; {needed}."
@@ -156,7 +158,7 @@ def _short_of_quorum(view: ClusterView, group: list[NodeId], quorum: int, total:
     return f"At most {count(len(group), 'voter')} are connected ({listed(group)}), and {needed}: no candidate can win."
 
 
-def _campaign(view: ClusterView, group: list[NodeId]) -> list[Line]:
+def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[Line]:
     """Describe the candidates and their votes, or the next election timeout."""
     states = [view.nodes[v].state for v in group]
     candidates = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
@@ -164,7 +166,7 @@ def _campaign(view: ClusterView, group: list[NodeId]) -> list[Line]:
     for state in candidates:
         term = state.term + (state.role == "precandidate")
         activity = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
-        votes = _answers(view, state.node, term, state.role == "precandidate")
+        votes = _describe_votes(view, state.node, term, state.role == "precandidate")
         lines.append((f"{state.node} {activity} for term {term}{votes}.", "candidate"))
     waiting = [s for s in states if s is not None and s.role == "follower" and s.election_in_us >= 0]
     if not candidates and waiting:
@@ -174,14 +176,14 @@ def _campaign(view: ClusterView, group: list[NodeId]) -> list[Line]:
     return lines
 
 
-def _answers(view: ClusterView, candidate: NodeId, term: int, pre: bool) -> str:
+def _describe_votes(view: ClusterView, candidate: NodeId, term: int, pre: bool) -> str:
     votes = {v.node: v.granted for v in view.votes if v.candidate == candidate and v.term == term and v.pre == pre}
-    yes = [node for node, granted in votes.items() if granted and node != candidate]
-    no = [node for node, granted in votes.items() if not granted]
+    granting = [node for node, granted in votes.items() if granted and node != candidate]
+    rejecting = [node for node, granted in votes.items() if not granted]
     if not votes:
         return ": no responses yet"
-    parts = [f"granted by {listed(yes)}"] if yes else []
-    parts += [f"rejected by {listed(no)}"] if no else []
+    parts = [f"granted by {listed(granting)}"] if granting else []
+    parts += [f"rejected by {listed(rejecting)}"] if rejecting else []
     return ": " + ", ".join(parts) + f" ({quorum_size(view)} needed, including its own)"
 
 
@@ -225,26 +227,30 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     blocked = blocked_links(view)
     quorum = quorum_size(view)
     own_disk = disk_cause(view, leader.node)
-    have = [leader.node] if not own_disk else []
+    holders = [leader.node] if not own_disk else []
     lacking: list[PeerProgress] = []
     for peer in leader.progress:
         if peer.match_index >= entry:
-            have.append(peer.node)
+            holders.append(peer.node)
         else:
             lacking.append(peer)
     links = faulty_links(view)
     causes_by_node = [(peer.node, lag_cause(view, links, leader, peer)) for peer in lacking]
     healthy = [node for node, cause in causes_by_node if not cause]
-    if len(have) + len(healthy) >= quorum and has_quorum_contact(view, leader):
+    if len(holders) + len(healthy) >= quorum and has_quorum_contact(view, leader):
         return []  # the entry is in flight and will commit
     waiting = leader.last_index - leader.commit
     more = f" (and {count(waiting - 1, 'more', 'more')} after it)" if waiting > 1 else ""
     lines: list[Line] = [(f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")]
-    held = f"only {listed(have)} {'has' if len(have) == 1 else 'have'} it" if have else "no node has confirmed it yet"
-    lines.append((f"It needs {quorum} of {len(voters_of(view))} voters; {held}.", ""))
+    holders_text = (
+        f"only {listed(holders)} {'has' if len(holders) == 1 else 'have'} it"
+        if holders
+        else "no node has confirmed it yet"
+    )
+    lines.append((f"It needs {quorum} of {len(voters_of(view))} voters; {holders_text}.", ""))
     if own_disk:
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
-    for cause, nodes in _grouped(causes_by_node).items():
+    for cause, nodes in _group_by_cause(causes_by_node).items():
         lines.append((f"{listed(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
     if len(reachable_voters(view, blocked, leader.node)) < quorum:
         lines.append((_describe_entry_outlook(view, leader, blocked), "bad"))
@@ -257,18 +263,18 @@ def lagging_followers(view: ClusterView) -> list[Line]:
     if leader is None or not has_quorum_contact(view, leader):
         return []
     links = faulty_links(view)
-    causes = _grouped([(peer.node, lag_cause(view, links, leader, peer)) for peer in leader.progress])
+    causes = _group_by_cause([(peer.node, lag_cause(view, links, leader, peer)) for peer in leader.progress])
     lines = [(f"{listed(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
     if not lines:
         return []
-    ends = {peer.node: leader.last_index - peer.match_index for peer in leader.progress}
-    behind = sum(1 for cause, nodes in causes.items() for node in nodes if cause and ends[node])
-    kept = f"Leader {leader.node} (term {leader.term}) has committed up to entry {leader.commit}."
+    lags = {peer.node: leader.last_index - peer.match_index for peer in leader.progress}
+    behind = sum(1 for cause, nodes in causes.items() for node in nodes if cause and lags[node])
+    commit_text = f"Leader {leader.node} (term {leader.term}) has committed up to entry {leader.commit}."
     question = "Which followers are lagging?" if behind else "Which followers may fall behind?"
-    return [(question, "warn"), *lines, (kept, "good")]
+    return [(question, "warn"), *lines, (commit_text, "good")]
 
 
-def _grouped(causes_by_node: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
+def _group_by_cause(causes_by_node: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
     """Group nodes by cause."""
     groups: dict[str, list[NodeId]] = {}
     for node, cause in causes_by_node:
@@ -280,13 +286,13 @@ def _describe_entry_outlook(view: ClusterView, leader: NodeState, blocked: dict[
     reachable = len(reachable_voters(view, blocked, leader.node))
     if leader.term < highest_term(view):
         newer = current_leader(view)
-        by = (
+        successor_note = (
             f", and {newer.node} is now the leader in term {newer.term}"
             if newer is not None and newer.term > leader.term
             else ""
         )
         return (
-            f"{leader.node} reaches {count(reachable, 'voter')}{by}. "
+            f"{leader.node} reaches {count(reachable, 'voter')}{successor_note}. "
             f"{leader.node}'s uncommitted entries will be overwritten."
         )
     return (
@@ -301,22 +307,22 @@ def vote_rejections(view: ClusterView) -> list[Line]:
     """List the newest vote rejections, one line per candidate, term and reason."""
     grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
     for vote in view.votes:
-        if not vote.granted and view.now_us - vote.at_us <= REFUSAL_AGE_MAX_US:
+        if not vote.granted and view.now_us - vote.at_us <= REJECTION_AGE_MAX_US:
             reason = vote.reason if vote.cause is None else replace(vote.cause, age_ms=0)
             grouped.setdefault((vote.candidate, vote.term, vote.pre, reason), []).append(vote)
     if not grouped:
         return []
     newest = sorted(grouped.values(), key=lambda votes: -votes[-1].at_us)
     lines: list[Line] = [("Why were votes rejected?", "title")]
-    return lines + [(_refusal(view, votes), "") for votes in newest[:REJECTIONS_MAX]]
+    return lines + [(_describe_rejection(view, votes), "") for votes in newest[:REJECTIONS_MAX]]
 
 
-def _refusal(view: ClusterView, votes: list[VoteGiven]) -> str:
+def _describe_rejection(view: ClusterView, votes: list[VoteGiven]) -> str:
     vote = votes[-1]
     vote_kind = "pre-vote" if vote.pre else "vote"
     voters = list(dict.fromkeys(other.node for other in votes))
-    again = f", {len(votes)} times" if len(votes) > len(voters) else ""
+    repeat_note = f", {len(votes)} times" if len(votes) > len(voters) else ""
     age = duration(view.now_us - vote.at_us)
     reason = vote.reason or "no reason given"
     request = f"{vote.candidate}'s {vote_kind} request for term {vote.term}"
-    return f"{age} ago{again}: {listed(voters)} rejected {request}: “{reason}”"
+    return f"{age} ago{repeat_note}: {listed(voters)} rejected {request}: “{reason}”"

@@ -30,9 +30,9 @@ class GossipScreen(LabScreen):
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
         """Pair the rumor and liveness panes on a small terminal, if both fit."""
-        room = self.size.height - FRAME_LINES - WAVE_LINES_STACKED
+        free_lines = self.size.height - FRAME_LINES - WAVE_LINES_STACKED
         pair = {"wave": ("beliefs",), "beliefs": ("wave",)}
-        return pair.get(chosen, ()) if room >= BELIEFS_LINES_MIN else ()
+        return pair.get(chosen, ()) if free_lines >= BELIEFS_LINES_MIN else ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
         """Fix the height of the rumor pane when it is stacked with another."""

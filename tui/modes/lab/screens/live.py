@@ -79,8 +79,8 @@ class LiveScreen(LabScreen):
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
         """Show the events below the node table on a small terminal, if they fit."""
-        room = self.size.height - FRAME_LINES - _table_lines(nodes)
-        return ("events",) if chosen == "nodes" and room >= EVENTS_LINES_MIN else ()
+        free_lines = self.size.height - FRAME_LINES - _table_lines(nodes)
+        return ("events",) if chosen == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
         """Size the φ matrix and the node table, and show the gossip summary if it fits."""
@@ -96,9 +96,9 @@ class LiveScreen(LabScreen):
 
 def _phi_cells(nodes: int, screen_width: int) -> int:
     """Return the width of the φ pane: numbers if they fit, else two cells per node, or one beyond 16 nodes."""
-    most = max(PHI_CELLS_MIN, screen_width * 3 // 10)
+    max_cells = max(PHI_CELLS_MIN, screen_width * 3 // 10)
     widths = (6 * nodes + 8, 4 * nodes + 8, 2 * nodes + 12) if nodes <= 16 else (nodes + 10,)
-    return max(PHI_CELLS_MIN, next((width for width in widths if width <= most), most))
+    return max(PHI_CELLS_MIN, next((width for width in widths if width <= max_cells), max_cells))
 
 
 def _table_lines(nodes: int) -> int:

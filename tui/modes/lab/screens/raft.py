@@ -12,7 +12,7 @@ from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import UiState
 
-LANES_FRAME = 5  # frame, axis and legend around the lanes
+LANES_FRAME_LINES = 5  # frame, axis and legend around the lanes
 RIBBON_LINES = 6
 RIBBON_LINES_STACKED = 7
 RIBBON_LINES_WIDE = 9
@@ -59,7 +59,7 @@ class RaftScreen(LabScreen):
     def _fit_lanes(self, lanes: int) -> None:
         body = self.query_one("#body").size.height
         ribbon = RIBBON_LINES_WIDE if self.has_class("-wide") else RIBBON_LINES
-        room = body - ribbon - BELOW_LINES_MIN
+        free_lines = body - ribbon - BELOW_LINES_MIN
         self.query_one("#lanes").styles.height = (
-            "1fr" if self.single else max(LANES_FRAME + 3, min(LANES_FRAME + lanes, room))
+            "1fr" if self.single else max(LANES_FRAME_LINES + 3, min(LANES_FRAME_LINES + lanes, free_lines))
         )

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.telemetry.view import LANDMARKS, LogLine
-from tui.modes.lab.panes.folding import QUIET_US, LineGroup, group_lines
+from tui.modes.lab.panes.folding import GROUP_GAP_MAX_US, LineGroup, group_lines
 
 MS = 1_000
 GRANT = "grants n3 its pre-vote for term 2: its log ends at 83 (term 1), mine at 83"
@@ -80,8 +80,8 @@ def test_opposite_event_ends_the_nodes_fold() -> None:
 def test_quiet_period_ends_a_fold() -> None:
     log = [
         line(0, "n1", "VOTE", GRANT),
-        line(QUIET_US // MS, "n1", "VOTE", GRANT),
-        line(2 * QUIET_US // MS + 1, "n1", "VOTE", GRANT),
+        line(GROUP_GAP_MAX_US // MS, "n1", "VOTE", GRANT),
+        line(2 * GROUP_GAP_MAX_US // MS + 1, "n1", "VOTE", GRANT),
     ]
     assert [fold.times for fold in group_lines(log)] == [2, 1]
 
@@ -95,19 +95,19 @@ def test_large_cluster_folds_subjects() -> None:
         line(at, f"n{at % 3}", "SUSPECT", f"n{at}, silent for {400 + at} ms, φ 8.0 (true)", subject=f"n{at}")
         for at in range(40, 50)
     ]
-    assert read(group_lines(log, crowd=True)) == [
+    assert read(group_lines(log, is_large_cluster=True)) == [
         "n1+2 SUSPECT n40 and 9 more, silent for 440–449 ms, φ 8.0 (true) ×10"
     ]
     assert len(group_lines(log)) == 10
     heard = [line(at, "n1", "CLEAR", f"n{at} no longer suspected", subject=f"n{at}") for at in (2, 3)]
-    assert read(group_lines(heard, crowd=True)) == ["n1 CLEAR n2 and 1 more no longer suspected ×2"]
+    assert read(group_lines(heard, is_large_cluster=True)) == ["n1 CLEAR n2 and 1 more no longer suspected ×2"]
 
 
 def test_folding_does_not_depend_on_the_words_around_subjects_and_measurements():
     suspicions = [
         line(at, "n1", "SUSPECT", f"phi={at}.5 for node n{at} after {at}00 ms", subject=f"n{at}") for at in (2, 3)
     ]
-    assert [fold.text for fold in group_lines(suspicions, crowd=True)] == [
+    assert [fold.text for fold in group_lines(suspicions, is_large_cluster=True)] == [
         "phi=2.5–3.5 for node n2 and 1 more after 200–300 ms"
     ]
     starts = [
@@ -122,7 +122,7 @@ def test_large_cluster_keeps_false_verdicts_separate() -> None:
         line(0, "n1", "SUSPECT", "n2, silent for 4 ms (true)"),
         line(1, "n1", "SUSPECT", "n3, silent for 4 ms (false)"),
     ]
-    assert len(group_lines(log, crowd=True)) == 2
+    assert len(group_lines(log, is_large_cluster=True)) == 2
 
 
 LINES = st.lists(
@@ -138,12 +138,12 @@ LINES = st.lists(
 
 
 @given(LINES, st.booleans())
-def test_folding_preserves_count_and_order(drawn: list[tuple[int, str, str, str, int]], crowd: bool) -> None:
+def test_folding_preserves_count_and_order(drawn: list[tuple[int, str, str, str, int]], is_large_cluster: bool) -> None:
     at_ms, log = 0, []
     for wait_ms, node, kind, text, fault in drawn:
         at_ms += wait_ms
         log.append(line(at_ms, node, kind, text, fault))
-    found = group_lines(log, crowd=crowd)
+    found = group_lines(log, is_large_cluster=is_large_cluster)
     assert sum(fold.times for fold in found) == len(log)
     assert [fold.first_us for fold in found] == sorted(fold.first_us for fold in found)
     assert {(node, fold.kind, fold.fault) for fold in found for node in fold.nodes} == {

@@ -21,7 +21,7 @@ def chosen(view: ClusterView, place: int) -> UiState:
 
 def moved(view: ClusterView, ui: UiState, *steps: int) -> UiState:
     for by in steps:
-        ui = r.reduce(ui, LineChosen(log_lines.line_moved_to(log_lines.filtered_lines(view, ui), ui, by)))
+        ui = r.reduce(ui, LineChosen(log_lines.key_after_move(log_lines.filtered_lines(view, ui), ui, by)))
     return ui
 
 

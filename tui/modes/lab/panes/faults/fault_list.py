@@ -12,7 +12,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrapped
 
 # kind -> (shape, ASCII shape, style)
-KINDS = {
+FAULT_GLYPHS = {
     "cut": ("╳", "/", "warn"),
     "isolate": ("╳", "/", "warn"),
     "pause": ("‖", "=", "paused"),
@@ -29,7 +29,7 @@ KINDS = {
 BAR_CELLS = 12
 DETAIL_ROWS_MAX = 3
 PAST_TAIL_CELLS = 36  # aligns the text that says how each fault ended
-INVITATION: Row = (
+INJECT_HINT: Row = (
     ("Inject one: ", "dim"),
     *(("p", "key"), (" partition, ", "dim"), ("g", "key"), (" pause, ", "dim"), ("x", "key"), (" crash.", "dim")),
 )
@@ -45,23 +45,23 @@ def selected_fault_id(view: ClusterView, ui: UiState) -> int:
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the active faults with details of the selected one, then the past faults that fit, newest first."""
-    drawn: list[Row] = [_heading(view)]
+    lines: list[Row] = [_heading(view)]
     if not view.faults and not ui.observer:
-        drawn.append(INVITATION)
-    picked = selected_fault_id(view, ui)
-    details = _details(view, picked, width) if picked and height >= 8 else []
-    numbers = sorted(view.faults, reverse=True)
-    past_least = min(3, len(view.past_faults)) if height >= 10 else 0
-    room = max(1, height - len(drawn) - len(details) - past_least)
-    shown = window_around(len(numbers), numbers.index(picked) if picked else 0, room)
-    for place in shown:
-        drawn.append(_row(view, ui, view.faults[numbers[place]].fault, numbers[place] == picked, width))
-        if numbers[place] == picked:
-            drawn += details
-    if len(shown) < len(numbers):
-        drawn[0] = (*drawn[0], (f" · {len(numbers) - len(shown)} not shown", "warn"))
-    drawn += _past_fault_rows(view, ui, height - len(drawn), width)
-    return fit(drawn, width, height, ascii=ui.ascii)
+        lines.append(INJECT_HINT)
+    selected = selected_fault_id(view, ui)
+    details = _details(view, selected, width) if selected and height >= 8 else []
+    fault_ids = sorted(view.faults, reverse=True)
+    past_rows_min = min(3, len(view.past_faults)) if height >= 10 else 0
+    available = max(1, height - len(lines) - len(details) - past_rows_min)
+    shown = window_around(len(fault_ids), fault_ids.index(selected) if selected else 0, available)
+    for index in shown:
+        lines.append(_row(view, ui, view.faults[fault_ids[index]].fault, fault_ids[index] == selected, width))
+        if fault_ids[index] == selected:
+            lines += details
+    if len(shown) < len(fault_ids):
+        lines[0] = (*lines[0], (f" · {len(fault_ids) - len(shown)} not shown", "warn"))
+    lines += _past_fault_rows(view, ui, height - len(lines), width)
+    return fit(lines, width, height, ascii=ui.ascii)
 
 
 def _heading(view: ClusterView) -> Row:
@@ -70,13 +70,13 @@ def _heading(view: ClusterView) -> Row:
     return ((count(len(view.faults), "active fault"), "title"),)
 
 
-def _row(view: ClusterView, ui: UiState, fault: FaultBegan, picked: bool, width: int) -> Row:
-    shape, plain, style = KINDS.get(fault.kind, ("!", "!", "warn"))
+def _row(view: ClusterView, ui: UiState, fault: FaultBegan, selected: bool, width: int) -> Row:
+    shape, plain, style = FAULT_GLYPHS.get(fault.kind, ("!", "!", "warn"))
     right: list[Span] = []
     left = remaining_us(view, fault)
     if fault.until_us and width >= 100:
-        whole = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
-        right.append((bar(left / whole, BAR_CELLS, ascii=ui.ascii) + " ", style))
+        total_us = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
+        right.append((bar(left / total_us, BAR_CELLS, ascii=ui.ascii) + " ", style))
     elif width >= 100:
         right.append((" " * (BAR_CELLS + 1), ""))
     right.append(
@@ -85,19 +85,19 @@ def _row(view: ClusterView, ui: UiState, fault: FaultBegan, picked: bool, width:
     right.append((f"{duration(lab_us(view, view.now_us) - lab_us(view, fault.at_us))} old".ljust(12), "dim"))
     right.append((f"by {fault.by[:10]}" if fault.by else "", "dim"))
     spans: list[Span] = [
-        ("▸" if picked else " ", "cursor"),
+        ("▸" if selected else " ", "cursor"),
         (f"#{fault.id:<4}", "key"),
         ((plain if ui.ascii else shape) + " ", style),
     ]
-    room = max(8, width - 8 - sum(len(text) for text, _ in right))
-    text = _command_text(fault, room)
-    spans.append((text.ljust(room), "title" if picked else ""))
+    available = max(8, width - 8 - sum(len(text) for text, _ in right))
+    text = _command_text(fault, available)
+    spans.append((text.ljust(available), "title" if selected else ""))
     return (*spans, *right)
 
 
-def _command_text(fault: FaultBegan, room: int) -> str:
+def _command_text(fault: FaultBegan, available: int) -> str:
     text = display_command(fault.text)
-    return text if len(text) < room else text[: room - 2] + "…"
+    return text if len(text) < available else text[: available - 2] + "…"
 
 
 def _details(view: ClusterView, number: int, width: int) -> list[Row]:
@@ -116,26 +116,25 @@ def _how_it_ends(view: ClusterView, fault: FaultBegan) -> str:
     return f"Active until you heal it (h), undo it (u) or stop the lab.{memory}"
 
 
-def _past_fault_rows(view: ClusterView, ui: UiState, room: int, width: int) -> list[Row]:
-    if not view.past_faults or room < 2:
+def _past_fault_rows(view: ClusterView, ui: UiState, available: int, width: int) -> list[Row]:
+    if not view.past_faults or available < 2:
         return []
     newest = list(reversed(view.past_faults))
-    hidden = len(newest) - (room - 1)
+    hidden = len(newest) - (available - 1)
     note = f" · {hidden} older not shown" if hidden > 0 else ""
     heading: Row = ((f"{count(len(newest), 'past fault')}{note}", "axis"),)
-    return [heading, *(_past_row(view, ui, past, width) for past in newest[: room - 1])]
+    return [heading, *(_past_row(view, ui, past, width) for past in newest[: available - 1])]
 
 
 def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Row:
     fault = past.fault
-    shape, plain, _ = KINDS.get(fault.kind, ("!", "!", "warn"))
-    zero = view.lab.at_us if view.lab is not None else 0
-    tail = (
-        f"{display_end_reason(past.why)} at {clock(past.ended_us, zero)} after {duration(past.ended_us - fault.at_us)}"
-    )
+    shape, plain, _ = FAULT_GLYPHS.get(fault.kind, ("!", "!", "warn"))
+    zero_us = view.lab.at_us if view.lab is not None else 0
+    ended = f"{display_end_reason(past.why)} at {clock(past.ended_us, zero_us)}"
+    tail = f"{ended} after {duration(past.ended_us - fault.at_us)}"
     residue = f", {past.residue}" if past.residue else ""
     # Truncate the command rather than the outcome: the fault id leads to the full command.
-    room = max(8, width - 8 - max(PAST_TAIL_CELLS, len(tail + residue)))
-    text = _command_text(fault, room)
+    available = max(8, width - 8 - max(PAST_TAIL_CELLS, len(tail + residue)))
+    text = _command_text(fault, available)
     glyph = plain if ui.ascii else shape
-    return ((f" #{fault.id:<4}{glyph} {text.ljust(room)}{tail}", "dim"), (residue, "warn"))
+    return ((f" #{fault.id:<4}{glyph} {text.ljust(available)}{tail}", "dim"), (residue, "warn"))

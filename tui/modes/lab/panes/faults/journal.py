@@ -20,46 +20,46 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading, the events around the selected one, and the response to the last command."""
     response = _last_response(view, width) if height >= 6 else []
     heading = 1 if height >= 4 else 0
-    room = height - len(response)
-    room -= heading
+    available = height - len(response)
+    available -= heading
     groups = filtered_lines(view, ui)
-    below, body = _rows_around(groups, selected_index(groups, ui), view, ui, width, room) if groups else (0, [])
+    below, body = _rows_around(groups, selected_index(groups, ui), view, ui, width, available) if groups else (0, [])
     if not body:
-        nothing = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
-        body = [((f" {nothing}", "dim"),)]
+        placeholder = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
+        body = [((f" {placeholder}", "dim"),)]
     head = [_heading(view, ui, below, len(groups), width)] if heading else []
     return fit([*head, *body, *response], width, height, ascii=ui.ascii)
 
 
 def _rows_around(
-    groups: Sequence[LineGroup], selected: int, view: ClusterView, ui: UiState, width: int, room: int
+    groups: Sequence[LineGroup], selected: int, view: ClusterView, ui: UiState, width: int, available: int
 ) -> tuple[int, list[Row]]:
     """Return the number of entries hidden below, and the rows centred on entry `selected`."""
-    zero = view.lab.at_us if view.lab is not None else 0
-    entry = _entry(groups[selected], zero, width)
+    zero_us = view.lab.at_us if view.lab is not None else 0
+    entry = _entry(groups[selected], zero_us, width)
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []
     after: list[Row] = []
     low = selected
     high = selected + 1
-    while len(before) + len(middle) + len(after) < room and (low > 0 or high < len(groups)):
+    while len(before) + len(middle) + len(after) < available and (low > 0 or high < len(groups)):
         if high < len(groups) and (len(after) < len(before) or low == 0):
-            after += _entry(groups[high], zero, width)
+            after += _entry(groups[high], zero_us, width)
             high += 1
         else:
             low -= 1
-            before[:0] = _entry(groups[low], zero, width)
-    overflow = max(0, len(before) + len(middle) + len(after) - room)
+            before[:0] = _entry(groups[low], zero_us, width)
+    overflow = max(0, len(before) + len(middle) + len(after) - available)
     above = min(overflow, len(before))
-    return len(groups) - high, [*_without_end_of_first(before, above), *middle, *after][: max(0, room)]
+    return len(groups) - high, [*_truncate_first_entry(before, above), *middle, *after][: max(0, available)]
 
 
-def _without_end_of_first(rows: list[Row], missing: int) -> list[Row]:
-    """Drop `missing` rows from the end of the first entry, so that its time and node stay visible."""
-    entry = next((place for place, row in enumerate(rows[1:], 1) if row[0][0] == " "), len(rows))
-    if not missing or entry <= missing:
-        return rows[missing:]
-    *kept, last = rows[: entry - missing]
+def _truncate_first_entry(rows: list[Row], excess: int) -> list[Row]:
+    """Drop `excess` rows from the end of the first entry, so that its time and node stay visible."""
+    entry = next((index for index, row in enumerate(rows[1:], 1) if row[0][0] == " "), len(rows))
+    if not excess or entry <= excess:
+        return rows[excess:]
+    *kept, last = rows[: entry - excess]
     text, style = last[-1]
     return [*kept, (*last[:-1], (f"{text.rstrip()[:-1]}…", style)), *rows[entry:]]
 
@@ -71,19 +71,19 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
 
 
-def _entry(group: LineGroup, zero: int, width: int) -> list[Row]:
+def _entry(group: LineGroup, zero_us: int, width: int) -> list[Row]:
     style = KIND_STYLES.get(group.kind, "dim")
-    lead = f"{clock(group.first_us, zero)} {group.who or '–':<6} "
+    lead = f"{clock(group.first_us, zero_us)} {group.who or '–':<6} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
-    whole = group.text + group.tail
-    room = width - 1 - len(lead) - len(kind)
-    if room < 20:
-        return [clip((edge, (lead, "dim"), (kind, style), (whole, "")), width)]
+    full_text = group.text + group.tail
+    available = width - 1 - len(lead) - len(kind)
+    if available < 20:
+        return [clip((edge, (lead, "dim"), (kind, style), (full_text, "")), width)]
     names = _other_reporters(group)
-    if len(whole) + len(names) <= room:  # name the other nodes only if that needs no extra row
-        whole += names
-    text = wrapped(whole, room, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
+    if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
+        full_text += names
+    text = wrapped(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
     first: Row = (edge, (lead, "dim"), (kind, style), text[0][1])
     blank = " " * (1 + len(lead) + len(kind))
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
@@ -106,8 +106,8 @@ def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: in
         texts += [kept, f"{kept} (recent and key events)"]
     if not ui.filter.split() and entries < len(view.log):
         texts.append(f"{texts[-1]}, similar events grouped")
-    room = width - 1 - width_of(notices)
-    return (" ", ""), (next((text for text in reversed(texts) if len(text) <= room), texts[0]), "axis"), *notices
+    available = width - 1 - width_of(notices)
+    return (" ", ""), (next((text for text in reversed(texts) if len(text) <= available), texts[0]), "axis"), *notices
 
 
 def _last_response(view: ClusterView, width: int) -> list[Row]:

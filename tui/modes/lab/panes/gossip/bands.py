@@ -11,15 +11,15 @@ from typing import NamedTuple
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.roster import observers
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import by_side
-from tui.modes.lab.panes.gossip.columns import SEAM, cell_text, columns, heading, merge_spans, nodes_by_column
+from tui.modes.lab.connectivity import sorted_by_side
+from tui.modes.lab.panes.gossip.columns import SIDE_SEPARATOR, cell_text, columns, heading, merge_spans, nodes_by_column
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import count, fit, listed, wrapped
 from tui.widgets.log_cells import TERM_STYLES
 
 LETTERS = "abcdefghijklmnopqrstuvwxyz"
-LEAD = 7  # width of the row label, in cells
+LABEL_CELLS = 7  # width of the row label, in cells
 
 
 class Band(NamedTuple):
@@ -51,44 +51,44 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     all_bands = bands(view)
     if not all_bands:
         return fit([[("No node is reporting its membership view.", "dim")]], width, height, ascii=ui.ascii)
-    letter = {name: LETTERS[min(place, 25)] for place, band in enumerate(all_bands) for name in band.members}
-    verdict = "good" if len(all_bands) == 1 else "warn"
+    letter = {name: LETTERS[min(index, 25)] for index, band in enumerate(all_bands) for name in band.members}
+    heading_style = "good" if len(all_bands) == 1 else "warn"
     text = "the same live set" if len(all_bands) == 1 else f"{len(all_bands)} different live sets"
-    drawn: list[Iterable[Span]] = [
-        *wrapped(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, verdict, lines_max=2)
+    lines: list[Iterable[Span]] = [
+        *wrapped(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, heading_style, lines_max=2)
     ]
     if height >= 5:
-        drawn += _strip(view, ui, letter, width)
-    everyone = set(view.nodes)
-    for place, band in enumerate(all_bands):
-        drawn += _band(LETTERS[min(place, 25)], place, band, everyone, width)
-    return fit(drawn, width, height, ascii=ui.ascii)
+        lines += _letter_rows(view, ui, letter, width)
+    all_nodes = set(view.nodes)
+    for index, band in enumerate(all_bands):
+        lines += _describe_band(LETTERS[min(index, 25)], index, band, all_nodes, width)
+    return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _strip(view: ClusterView, ui: UiState, letter: dict[NodeId, str], width: int) -> list[list[Span]]:
+def _letter_rows(view: ClusterView, ui: UiState, letter: dict[NodeId, str], width: int) -> list[list[Span]]:
     """Return the node headings and a row with each node's band letter. `%` marks a column of mixed bands."""
-    layout = columns(view, by_side(view, view.nodes), max(4, width - LEAD))
+    layout = columns(view, sorted_by_side(view, view.nodes), max(4, width - LABEL_CELLS))
     states = states_of(view)
     cells: list[Span] = []
-    for place, side in enumerate(nodes_by_column(layout)):
-        if place:
-            cells.append((SEAM, "warn"))
+    for index, side in enumerate(nodes_by_column(layout)):
+        if index:
+            cells.append((SIDE_SEPARATOR, "warn"))
         for nodes in side:
             letters = {letter.get(node, "") for node in nodes}
             only = next(iter(letters)) if len(letters) == 1 else "%"
             style = f"term.{LETTERS.index(only) % TERM_STYLES}" if only in letter.values() else "faint"
             text = only or shape(states[nodes[0]], ui.ascii)
             cells.append((cell_text(text, layout.cells), style if only else states[nodes[0]]))
-    return [*heading(layout, LEAD), [("view".ljust(LEAD), "axis"), *merge_spans(cells)]]
+    return [*heading(layout, LABEL_CELLS), [("view".ljust(LABEL_CELLS), "axis"), *merge_spans(cells)]]
 
 
-def _band(letter: str, place: int, band: Band, everyone: set[NodeId], width: int) -> list[Row]:
+def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], width: int) -> list[Row]:
     """Describe a band: its members, and the nodes that are missing from its live set."""
-    most = max(3, (width - 20) // 10)
-    missing = sorted_by_number(everyone - set(band.live))
-    believe = "sees" if len(band.members) == 1 else "see"
-    sees = f"{believe} all {len(everyone)} alive"
+    max_names = max(3, (width - 20) // 10)
+    missing = sorted_by_number(all_nodes - set(band.live))
+    verb = "sees" if len(band.members) == 1 else "see"
+    predicate = f"{verb} all {len(all_nodes)} alive"
     if missing:
-        sees = f"{believe} {len(band.live)} of {len(everyone)} alive; missing {listed(missing, most)}"
-    text = f"{listed(band.members, most)} {sees}"
-    return wrapped(text, width, "" if missing else "dim", lead=f"{letter} ", lead_style=f"term.{place % TERM_STYLES}")
+        predicate = f"{verb} {len(band.live)} of {len(all_nodes)} alive; missing {listed(missing, max_names)}"
+    text = f"{listed(band.members, max_names)} {predicate}"
+    return wrapped(text, width, "" if missing else "dim", lead=f"{letter} ", lead_style=f"term.{index % TERM_STYLES}")

@@ -17,7 +17,7 @@ from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import count, fit, listed, whole_paragraphs, window_around, wrapped
 
 
-class Opinions(NamedTuple):
+class PeerViews(NamedTuple):
     """The observers that see `subject` as alive, suspect it, or have no evidence about it."""
 
     subject: NodeId
@@ -30,7 +30,7 @@ class Opinions(NamedTuple):
         return bool(self.alive) and bool(self.suspect)
 
 
-def opinions(view: ClusterView) -> list[Opinions]:
+def collect_peer_views(view: ClusterView) -> list[PeerViews]:
     """Return the opinions about each node: disputed nodes first, then suspected ones, then the rest."""
     alive: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
     suspect: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
@@ -40,12 +40,12 @@ def opinions(view: ClusterView) -> list[Opinions]:
         assert state is not None, "an observer has reported"
         for belief in state.beliefs:
             if belief.node in alive:
-                where = suspect if not belief.alive else unknown if belief.phi_tenths < 0 else alive
-                where[belief.node].append(name)
-    all_opinions = [
-        Opinions(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes
-    ]
-    return sorted(all_opinions, key=lambda o: (not o.disputed, not o.suspect, not o.unknown, node_number(o.subject)))
+                bucket = suspect if not belief.alive else unknown if belief.phi_tenths < 0 else alive
+                bucket[belief.node].append(name)
+    all_views = [PeerViews(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes]
+    return sorted(
+        all_views, key=lambda each: (not each.disputed, not each.suspect, not each.unknown, node_number(each.subject))
+    )
 
 
 def live_set_count(view: ClusterView) -> int:
@@ -58,40 +58,43 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return one sentence per group of nodes with the same status, and one for all unsuspected nodes."""
     if not observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
-    all_opinions = opinions(view)
-    groups = _groups(view, [o for o in all_opinions if o.suspect or o.unknown])
-    unsuspected = [o.subject for o in all_opinions if not o.suspect and not o.unknown]
-    drawn = _heading(view, all_opinions, width)
-    room = height - len(drawn) - bool(unsuspected)
+    all_views = collect_peer_views(view)
+    groups = _group_by_status(view, [each for each in all_views if each.suspect or each.unknown])
+    unsuspected = [each.subject for each in all_views if not each.suspect and not each.unknown]
+    lines = _heading(view, all_views, width)
+    free_rows = height - len(lines) - bool(unsuspected)
     focus = next(
-        (place for place, group in enumerate(groups) if any(o.subject == ui.of(LabState).cursor for o in group)), 0
+        (index for index, group in enumerate(groups) if any(each.subject == ui.of(LabState).cursor for each in group)),
+        0,
     )
-    sentences = [_sentence(view, ui, groups[place], width) for place in window_around(len(groups), focus, room)]
-    drawn += whole_paragraphs(sentences, room, "  … more: press z to zoom")
+    sentences = [
+        _describe_group(view, ui, groups[index], width) for index in window_around(len(groups), focus, free_rows)
+    ]
+    lines += whole_paragraphs(sentences, free_rows, "  … more: press z to zoom")
     if unsuspected:
         lead = "  seen alive by all: " if width >= 48 else "  not suspected: "
-        drawn.append(((lead, "good"), (listed(unsuspected, max(3, (width - 24) // 5)), "")))
-    return fit(drawn, width, height, ascii=ui.ascii)
+        lines.append(((lead, "good"), (listed(unsuspected, max(3, (width - 24) // 5)), "")))
+    return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _groups(view: ClusterView, all_opinions: list[Opinions]) -> list[list[Opinions]]:
+def _group_by_status(view: ClusterView, all_views: list[PeerViews]) -> list[list[PeerViews]]:
     """Group nodes by actual state and by who suspects them, so that each partition side takes one sentence."""
-    groups: dict[tuple[object, ...], list[Opinions]] = {}
-    for opinion in all_opinions:
-        node = view.nodes[opinion.subject]
-        groups.setdefault((node.process, node.side, opinion.suspect, opinion.unknown), []).append(opinion)
+    groups: dict[tuple[object, ...], list[PeerViews]] = {}
+    for views in all_views:
+        node = view.nodes[views.subject]
+        groups.setdefault((node.process, node.side, views.suspect, views.unknown), []).append(views)
     return list(groups.values())
 
 
-def _sentence(view: ClusterView, ui: UiState, group: list[Opinions], width: int) -> list[Row]:
-    subjects = [opinion.subject for opinion in group]
+def _describe_group(view: ClusterView, ui: UiState, group: list[PeerViews], width: int) -> list[Row]:
+    subjects = [views.subject for views in group]
     first = group[0]
-    who = listed(subjects, max(3, width // 16))
+    names = listed(subjects, max(3, width // 16))
     parts: list[str] = []
     if first.suspect:
-        everyone = not first.alive and not first.unknown and len(first.suspect) > 2
+        is_unanimous = not first.alive and not first.unknown and len(first.suspect) > 2
         observed_by = listed(first.suspect, max(3, width // 16))
-        if everyone:
+        if is_unanimous:
             observed_by = f"all {len(first.suspect)} reporting nodes"
         parts.append(f"suspected by {observed_by}")
     if first.unknown:
@@ -100,22 +103,22 @@ def _sentence(view: ClusterView, ui: UiState, group: list[Opinions], width: int)
         parts.append(f"seen alive by {listed(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}")
     state = states_of(view)[first.subject] if len(group) == 1 else ""
     lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{shape(state, ui.ascii)} " if state else "  ")
-    text = f"{who} ({_actual_state(view, first.subject)}): {', '.join(parts)}"
+    text = f"{names} ({_actual_state(view, first.subject)}): {', '.join(parts)}"
     return wrapped(text, width, _style(view, first), lead=lead, lead_style=state or "title")
 
 
-def _heading(view: ClusterView, all_opinions: list[Opinions], width: int) -> list[Row]:
-    different = live_set_count(view)
-    disputed = sum(o.disputed for o in all_opinions)
+def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[Row]:
+    live_sets = live_set_count(view)
+    disputed = sum(each.disputed for each in all_views)
     nodes = count(len(observers(view)), "running node")
-    if different <= 1 and any(o.unknown for o in all_opinions):
+    if live_sets <= 1 and any(each.unknown for each in all_views):
         return wrapped(
             f"No suspicions, but the {nodes} have not all discovered each other yet", width, "dim", lines_max=2
         )
-    if different <= 1:
+    if live_sets <= 1:
         return wrapped(f"Converged: one membership view across {nodes}", width, "good", lines_max=2)
-    about = f", {count(disputed, 'node')} disputed" if disputed else ""
-    return wrapped(f"{different} membership views across {nodes}{about}", width, "warn", lines_max=2)
+    dispute_note = f", {count(disputed, 'node')} disputed" if disputed else ""
+    return wrapped(f"{live_sets} membership views across {nodes}{dispute_note}", width, "warn", lines_max=2)
 
 
 def _actual_state(view: ClusterView, name: NodeId) -> str:
@@ -123,10 +126,10 @@ def _actual_state(view: ClusterView, name: NodeId) -> str:
     return f"{node.process}, side {side_letter(node.side)}" if is_partitioned(view) else node.process
 
 
-def _style(view: ClusterView, opinion: Opinions) -> str:
+def _style(view: ClusterView, views: PeerViews) -> str:
     """Return "bad" if a running node is suspected on its own side, or a crashed node is seen as alive."""
-    node = view.nodes[opinion.subject]
+    node = view.nodes[views.subject]
     if node.process != "up":
-        return "bad" if opinion.alive and node.process == "down" else "warn"
-    false = any(view.nodes[name].side == node.side for name in opinion.suspect)
-    return "bad" if false else "warn" if opinion.suspect else "dim"
+        return "bad" if views.alive and node.process == "down" else "warn"
+    is_false_suspicion = any(view.nodes[name].side == node.side for name in views.suspect)
+    return "bad" if is_false_suspicion else "warn" if views.suspect else "dim"

@@ -9,7 +9,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
 from tui.state import Span
 
-SEAM = "│"  # separates partition sides
+SIDE_SEPARATOR = "│"  # separates partition sides
 WIDE_CELLS = 4  # the widest column, which fits a full node name
 
 
@@ -25,27 +25,27 @@ class Columns(NamedTuple):
 
     @property
     def width(self) -> int:
-        places = sum(-(-len(group) // self.pool) for group in self.groups)
-        return places * self.cells + len(self.groups) - 1
+        column_count = sum(-(-len(group) // self.pool) for group in self.groups)
+        return column_count * self.cells + len(self.groups) - 1
 
 
-def columns(view: ClusterView, nodes: Sequence[NodeId], room: int, narrow: int = 1) -> Columns:
-    """Return the widest layout of `nodes` that fits in `room` cells.
+def columns(view: ClusterView, nodes: Sequence[NodeId], max_cells: int, min_cells: int = 1) -> Columns:
+    """Return the widest layout of `nodes` that fits in `max_cells` cells.
 
-    `nodes` must be ordered by side. If columns of the minimum width `narrow` do not fit, several nodes share a column.
+    `nodes` must be ordered by side. If columns of `min_cells` do not fit, several nodes share a column.
     """
     groups: dict[int, list[NodeId]] = {}
     for node in nodes:
         groups.setdefault(view.nodes[node].side, []).append(node)
     sides = tuple(tuple(groups[side]) for side in sorted(groups))
-    for cells in range(WIDE_CELLS, narrow - 1, -1):
+    for cells in range(WIDE_CELLS, min_cells - 1, -1):
         layout = Columns(sides, cells)
-        if layout.width <= room:
+        if layout.width <= max_cells:
             return layout
     pool = 2
-    while Columns(sides, narrow, pool).width > room and pool < len(nodes):
+    while Columns(sides, min_cells, pool).width > max_cells and pool < len(nodes):
         pool += 1
-    return Columns(sides, narrow, pool)
+    return Columns(sides, min_cells, pool)
 
 
 def nodes_by_column(layout: Columns) -> list[list[tuple[NodeId, ...]]]:
@@ -62,11 +62,15 @@ def heading(layout: Columns, lead: int) -> list[list[Span]]:
     """Return one row of node names, or two rows of stacked digits, indented by `lead` cells."""
     blank = " " * lead
     if layout.cells >= WIDE_CELLS:
-        text = SEAM.join("".join(cell_text(node, WIDE_CELLS) for node in group) for group in layout.groups)
+        text = SIDE_SEPARATOR.join("".join(cell_text(node, WIDE_CELLS) for node in group) for group in layout.groups)
         return [[(blank, ""), (text, "axis")]]
-    firsts = [[place[0][1:] for place in side] for side in nodes_by_column(layout)]
-    tens = SEAM.join("".join(cell_text(_digit(number, 1), layout.cells) for number in side) for side in firsts)
-    units = SEAM.join("".join(cell_text(_digit(number, 0), layout.cells) for number in side) for side in firsts)
+    first_numbers = [[place[0][1:] for place in side] for side in nodes_by_column(layout)]
+    tens = SIDE_SEPARATOR.join(
+        "".join(cell_text(_digit(number, 1), layout.cells) for number in side) for side in first_numbers
+    )
+    units = SIDE_SEPARATOR.join(
+        "".join(cell_text(_digit(number, 0), layout.cells) for number in side) for side in first_numbers
+    )
     return [[(blank, ""), (tens, "axis")], [(blank, ""), (units, "axis")]]
 
 

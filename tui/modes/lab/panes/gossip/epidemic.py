@@ -14,7 +14,7 @@ NEARLY_ALL = 0.5
 
 
 @lru_cache(maxsize=64)
-def expected(nodes: int, fanout: int) -> tuple[float, ...]:
+def expected_spread(nodes: int, fanout: int) -> tuple[float, ...]:
     """Return the expected number of informed nodes after round 0, 1, 2 and so on, until nearly all are informed.
 
     A node stays uninformed if none of the `fanout` peers it contacts is informed (pull), and no informed node contacts
@@ -30,7 +30,7 @@ def expected(nodes: int, fanout: int) -> tuple[float, ...]:
     return tuple(curve)
 
 
-def floor_rounds(nodes: int, fanout: int) -> int:
+def min_push_rounds(nodes: int, fanout: int) -> int:
     """Return the minimum rounds for push-only gossip, ⌈log₁₊f N⌉: each round multiplies the informed by ≤ 1 + f."""
     rounds = 0
     reached = 1

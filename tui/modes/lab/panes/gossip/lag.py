@@ -15,15 +15,23 @@ from cluster.telemetry.events import NodeState
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.roster import STALE_OBSERVER_US
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import by_side, is_partitioned, side_letter
-from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
+from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
+from tui.modes.lab.panes.gossip.columns import (
+    SIDE_SEPARATOR,
+    Columns,
+    cell_text,
+    columns,
+    heading,
+    merge_spans,
+    nodes_by_column,
+)
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, packed, wrapped
 
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
-WARN = 5
-BAD = 20
+WARN_HEARTBEATS = 5
+BAD_HEARTBEATS = 20
 # The most report age that is discounted from a lag. Reports are up to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
 # Special cell values. Larger is worse, so a pooled cell (one shared by several nodes) can take the maximum.
@@ -34,55 +42,55 @@ NO_DATA = -2
 SELF = -1
 FOOTER_ROWS_MAX = 7
 FOOTER_ROWS_POOLED = 3
-SIGNS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
+SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
 
 
 # (generation, heartbeat, key version, report time). A plain tuple, because each frame makes n² comparisons.
-Newest = tuple[int, int, int, int]
-_UNHEARD = (-1, -1, 0)
+NewestState = tuple[int, int, int, int]
+_UNKNOWN = (-1, -1, 0)
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the lag matrix and its legend. In a small pane, each cell shows the worst of several pairs."""
-    nodes = by_side(view, view.nodes)
+    nodes = sorted_by_side(view, view.nodes)
     if not nodes:
         return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
     label = max(len(node) for node in nodes) + (5 if is_partitioned(view) else 3)
     layout = columns(view, nodes, max(4, width - label))
     head = heading(layout, label) if height >= 5 else []
-    seams = len(layout.groups) - 1 if height >= 12 else 0
+    separator_rows = len(layout.groups) - 1 if height >= 12 else 0
     table = _lag_by_observer(view)
-    room = height - len(head) - seams
+    free_rows = height - len(head) - separator_rows
     # Shrink the footer if that avoids pooling the matrix.
-    spare = room - len(nodes)
+    spare = free_rows - len(nodes)
     footer_height = (
-        0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, room - 1)
+        0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, free_rows - 1)
     )
-    groups = _row_groups(layout, max(1, room - footer_height))
+    groups = _row_groups(layout, max(1, free_rows - footer_height))
     if footer_height:  # give the footer any rows that pooling has freed
-        footer_height = max(footer_height, min(FOOTER_ROWS_MAX, room - len(groups)))
+        footer_height = max(footer_height, min(FOOTER_ROWS_MAX, free_rows - len(groups)))
     pooled_by = (max(len(group) for group in groups), layout.pool)
     foot = _footer(view, table, layout, pooled_by, width, footer_height)
     body: list[list[Span]] = []
-    for place, group in enumerate(groups):
-        if seams and place and view.nodes[group[0]].side != view.nodes[groups[place - 1][0]].side:
+    for index, group in enumerate(groups):
+        if separator_rows and index and view.nodes[group[0]].side != view.nodes[groups[index - 1][0]].side:
             body.append([(" " * label + "┄" * layout.width, "warn")])
-        body.append(_line(view, ui, table, group, layout, label))
+        body.append(_observer_row(view, ui, table, group, layout, label))
     return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
 
 
-def _row_groups(layout: Columns, room: int) -> list[tuple[NodeId, ...]]:
+def _row_groups(layout: Columns, free_rows: int) -> list[tuple[NodeId, ...]]:
     """Return the observers of each row. A row never spans two sides."""
     pool = 1
     while True:
         groups = [side[i : i + pool] for side in layout.groups for i in range(0, len(side), pool)]
-        if len(groups) <= room or pool >= max(len(side) for side in layout.groups):
+        if len(groups) <= free_rows or pool >= max(len(side) for side in layout.groups):
             return groups
         pool += 1
 
 
 def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
-    """Map observer and subject to the lag in heartbeats, or to a key of `SIGNS`. Omit observers without data."""
+    """Map observer and subject to the lag in heartbeats, or to a key of `SYMBOLS`. Omit observers without data."""
     newest = _newest_reports(view)
     interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
     table: dict[NodeId, dict[NodeId, int]] = {}
@@ -105,7 +113,7 @@ def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
     return table
 
 
-def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
+def _newest_reports(view: ClusterView) -> dict[NodeId, NewestState]:
     """Map each subject to its newest reported state, with the time of the earliest report that has it."""
     reports = [node.state for node in view.nodes.values() if node.state is not None]
     nodes = tuple(view.nodes)
@@ -122,16 +130,16 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
 def _heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
     """Return (generation, heartbeat, -report time) for each node. The negation makes `max` prefer earlier reports."""
     known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
-    return tuple([known.get(node, _UNHEARD) for node in nodes])
+    return tuple([known.get(node, _UNKNOWN) for node in nodes])
 
 
 @memoize_last_per_node
 def _versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int], ...]:
     known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
-    return tuple([known.get(node, _UNHEARD[:2]) for node in nodes])
+    return tuple([known.get(node, _UNKNOWN[:2]) for node in nodes])
 
 
-def _line(
+def _observer_row(
     view: ClusterView,
     ui: UiState,
     table: dict[NodeId, dict[NodeId, int]],
@@ -139,17 +147,17 @@ def _line(
     layout: Columns,
     label: int,
 ) -> list[Span]:
-    picked = ui.of(LabState).cursor in group
+    is_selected = ui.of(LabState).cursor in group
     name = group[0] if len(group) == 1 else f"{group[0]}+"
     letter = side_letter(view.nodes[group[0]].side)
-    spans: list[Span] = [("▸" if picked else " ", "cursor")]
+    spans: list[Span] = [("▸" if is_selected else " ", "cursor")]
     if is_partitioned(view):
         spans.append((letter + " ", f"side.{letter.lower()}"))
-    spans.append((name.ljust(label - 1 - (2 if is_partitioned(view) else 0)), "title" if picked else ""))
+    spans.append((name.ljust(label - 1 - (2 if is_partitioned(view) else 0)), "title" if is_selected else ""))
     cells: list[Span] = []
-    for place, side in enumerate(nodes_by_column(layout)):
-        if place:
-            cells.append((SEAM, "warn"))
+    for index, side in enumerate(nodes_by_column(layout)):
+        if index:
+            cells.append((SIDE_SEPARATOR, "warn"))
         cells += [_cell(lag, layout.cells) for lag in _lags(table, group, side)]
     return spans + merge_spans(cells)
 
@@ -169,10 +177,10 @@ def _lags(
 
 @lru_cache(maxsize=4096)
 def _cell(lag: int, cells: int) -> Span:
-    if lag in SIGNS:
+    if lag in SYMBOLS:
         style = {OLD_KEYS: "warn", OLD_GENERATION: "bad", NEVER: "warn", NO_DATA: "nodata", SELF: "dim"}[lag]
-        return (SIGNS[lag] * cells if lag == NO_DATA else cell_text(SIGNS[lag], cells)), style
-    style = "bad" if lag >= BAD else "warn" if lag >= WARN else "" if lag > 1 else "dim"
+        return (SYMBOLS[lag] * cells if lag == NO_DATA else cell_text(SYMBOLS[lag], cells)), style
+    style = "bad" if lag >= BAD_HEARTBEATS else "warn" if lag >= WARN_HEARTBEATS else "" if lag > 1 else "dim"
     text = "·" if lag <= 1 else str(lag)
     return cell_text(text if len(text) < max(2, cells) else "+", cells), style
 
@@ -189,13 +197,13 @@ def _footer(
     rows: list[Row] = []
     if footer_height > 1 and max(pooled_by) > 1:
         rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]}.", "dim"),))
-    left = footer_height - len(rows)
-    if left > 0:
+    remaining_rows = footer_height - len(rows)
+    if remaining_rows > 0:
         text, style = _describe_largest_lag(view, table, width)
-        rows += wrapped(text, width, style, lines_max=max(1, min(2, left - 1)))
-    left = footer_height - len(rows)
-    if left > 0:
-        rows += [((line, "dim"),) for line in _legend(layout, width)[:left]]
+        rows += wrapped(text, width, style, lines_max=max(1, min(2, remaining_rows - 1)))
+    remaining_rows = footer_height - len(rows)
+    if remaining_rows > 0:
+        rows += [((line, "dim"),) for line in _legend(layout, width)[:remaining_rows]]
     return rows
 
 
@@ -210,30 +218,30 @@ def _largest_in_table(table: dict[NodeId, dict[NodeId, int]]) -> tuple[int, Node
     subject = ""
     for name, row in table.items():
         numbers = [behind for behind in row.values() if behind < OLD_KEYS]
-        most = max(numbers, default=0)
-        if most > worst:
-            worst = most
+        row_max = max(numbers, default=0)
+        if row_max > worst:
+            worst = row_max
             observer = name
-            subject = next(other for other, behind in row.items() if behind == most)
+            subject = next(other for other, behind in row.items() if behind == row_max)
     return worst, observer, subject
 
 
 def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, int]], width: int) -> tuple[str, str]:
     """Return a sentence about the largest lag, and its style."""
     worst, observer, subject = _largest_in_table(table)
-    if worst < WARN:
-        roomy = "All nodes are up to date, allowing for the age of their reports."
-        return roomy if width >= len(roomy) else "All nodes are up to date.", "good"
+    if worst < WARN_HEARTBEATS:
+        long_text = "All nodes are up to date, allowing for the age of their reports."
+        return long_text if width >= len(long_text) else "All nodes are up to date.", "good"
     interval = view.lab.gossip_interval_us if view.lab is not None else 0
-    beats = count(worst, "heartbeat")
+    heartbeats_text = count(worst, "heartbeat")
     age = duration(worst * interval)
     forms = (
-        f"Largest lag: {observer}'s view of {subject} is {beats} old ({age}).",
-        f"{observer}'s view of {subject} is {beats} old ({age}).",
+        f"Largest lag: {observer}'s view of {subject} is {heartbeats_text} old ({age}).",
+        f"{observer}'s view of {subject} is {heartbeats_text} old ({age}).",
         f"{observer}'s view of {subject} is {age} old.",
     )
     text = next((text for text in forms if len(text) <= width), forms[-1])
-    return text, "bad" if worst >= BAD else "warn"
+    return text, "bad" if worst >= BAD_HEARTBEATS else "warn"
 
 
 def _legend(layout: Columns, width: int) -> list[str]:

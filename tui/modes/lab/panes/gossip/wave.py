@@ -11,16 +11,24 @@ from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import ClusterView, Rumour
-from tui.modes.lab.connectivity import by_side, is_partitioned, side_letter
-from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
-from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
+from tui.modes.lab.connectivity import is_partitioned, side_letter, sorted_by_side
+from tui.modes.lab.panes.gossip.columns import (
+    SIDE_SEPARATOR,
+    Columns,
+    cell_text,
+    columns,
+    heading,
+    merge_spans,
+    nodes_by_column,
+)
+from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import bar, count, duration, fit, listed, wrapped
 
-LEAD = 7  # width of the round column, in cells
+ROUND_LABEL_CELLS = 7  # width of the round column, in cells
 # state of a cell -> (shape, ASCII shape, style)
-CELLS = {
+CELL_GLYPHS = {
     "origin": ("◉", "@", "leader"),
     "new": ("◐", "+", "candidate"),
     "knows": ("●", "o", "follower"),
@@ -29,7 +37,7 @@ CELLS = {
     "paused": ("‖", "=", "paused"),
     "dead": ("✖", "x", "dead"),
 }
-WORDS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
+LEGEND_LABELS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
 # From this width, the summary has room for the comparison with push-only gossip.
 PUSH_ONLY_WIDTH_MIN = 105
 # A column shared by several nodes shows the least informed one.
@@ -49,7 +57,7 @@ class Wave(NamedTuple):
     rumour: Rumour
     interval_us: Micros
     learned: dict[NodeId, tuple[int, NodeId]]
-    cut_since_us: Micros
+    partitioned_since_us: Micros
     last_round: int
 
 
@@ -57,27 +65,27 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
         return fit(_no_rumour_rows(view, ui, width), width, height, ascii=ui.ascii)
-    wave = wave_of_rumour(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
-    nodes = by_side(view, view.nodes)
+    wave = build_wave(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
+    nodes = sorted_by_side(view, view.nodes)
     # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
-    layout = columns(view, nodes, max(4, width - LEAD - tail))
+    layout = columns(view, nodes, max(4, width - ROUND_LABEL_CELLS - tail))
     head = [_title(view, ui, wave, width)] if height >= 5 else []
     head += _header(layout, wave, width) if height >= 4 else []
     foot = _summary(view, wave, width) if height >= 4 else []
     foot += [_legend(ui)] if height >= 10 else []
-    shown = _rounds(wave, height - len(head) - len(foot))
+    shown = _rounds_to_draw(wave, height - len(head) - len(foot))
     body = [_round_row(view, ui, wave, layout, number, width) for number in shown]
     return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
 
 
 def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    how: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
-    lines: list[Row] = [(("No rumor yet", ""), *how, (".", ""))]
+    hint: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
+    lines: list[Row] = [(("No rumor yet", ""), *hint, (".", ""))]
     if view.lab is not None and len(view.nodes) > 1:
         nodes = len(view.nodes)
         fanout = view.lab.fanout
-        rounds = len(expected(nodes, fanout)) - 1
+        rounds = len(expected_spread(nodes, fanout)) - 1
         text = (
             f"Every {duration(view.lab.gossip_interval_us)} each node gossips with {count(fanout, 'peer')}, "
             f"so a rumor should reach all {nodes} nodes in about {count(rounds, 'round')}."
@@ -86,7 +94,7 @@ def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     return lines
 
 
-def wave_of_rumour(view: ClusterView, rumour: Rumour) -> Wave:
+def build_wave(view: ClusterView, rumour: Rumour) -> Wave:
     """Group the nodes that received a rumor by gossip round."""
     assert view.lab is not None, "the lab has started"
     interval = max(1, view.lab.gossip_interval_us)
@@ -98,21 +106,21 @@ def wave_of_rumour(view: ClusterView, rumour: Rumour) -> Wave:
     blocked = {link.lease for link in view.plan.links if link.cut}
     began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)
-    so_far = max(0, (view.now_us - rumour.began_us) // interval)
-    last = newest if len(learned) >= len(view.nodes) else max(newest, so_far)
+    current_round = max(0, (view.now_us - rumour.began_us) // interval)
+    last = newest if len(learned) >= len(view.nodes) else max(newest, current_round)
     return Wave(rumour, interval, learned, min(began, default=view.now_us + 1), last)
 
 
-def _rounds(wave: Wave, room: int) -> list[int]:
+def _rounds_to_draw(wave: Wave, max_rows: int) -> list[int]:
     """Return the rounds to draw: those that reached a new node, then the current one."""
     newest = max((number for number, _ in wave.learned.values()), default=0)
     after = [newest + 1] if wave.last_round > newest else []
     after += [wave.last_round] if wave.last_round > newest + 1 else []
-    if newest + 1 + len(after) <= room:
+    if newest + 1 + len(after) <= max_rows:
         return [*range(newest + 1), *after]
     # A node may receive the rumor days later, so never iterate over all elapsed rounds.
     kept = sorted({number for number, _ in wave.learned.values()} | {*after[-1:]})
-    return kept[-room:] if room > 0 else []
+    return kept[-max_rows:] if max_rows > 0 else []
 
 
 def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]:
@@ -121,9 +129,9 @@ def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]
     spans: list[Span] = [("rumor ", "dim"), (text[: max(8, width // 3)], "title")]
     spans.append((f" from {rumour.origin}, {duration(view.now_us - rumour.began_us)} old", "dim"))
     if len(view.rumours) > 1:
-        place = min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1) + 1
+        index = min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1) + 1
         spans += [
-            (f" · {place} of {len(view.rumours)}  ", "dim"),
+            (f" · {index} of {len(view.rumours)}  ", "dim"),
             ("{ }" if ui.mode == "REPLAY" else "[ ]", "key"),
             (" select", "dim"),
         ]
@@ -131,10 +139,10 @@ def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]
 
 
 def _header(layout: Columns, wave: Wave, width: int) -> list[list[Span]]:
-    lines = heading(layout, LEAD)
-    lines[-1][0] = ("round".ljust(LEAD), "axis")
+    lines = heading(layout, ROUND_LABEL_CELLS)
+    lines[-1][0] = ("round".ljust(ROUND_LABEL_CELLS), "axis")
     lines[-1].append(("  nodes", "axis"))
-    if width - LEAD - layout.width >= 20:
+    if width - ROUND_LABEL_CELLS - layout.width >= 20:
         lines[-1].append(("   ┆ expected", "axis"))
     return lines
 
@@ -142,21 +150,21 @@ def _header(layout: Columns, wave: Wave, width: int) -> list[list[Span]]:
 def _round_row(view: ClusterView, ui: UiState, wave: Wave, layout: Columns, number: int, width: int) -> list[Span]:
     end_us = wave.rumour.began_us + number * wave.interval_us
     cells: list[Span] = []
-    for place, side in enumerate(nodes_by_column(layout)):
-        if place:
-            cells.append((SEAM, "warn"))
+    for index, side in enumerate(nodes_by_column(layout)):
+        if index:
+            cells.append((SIDE_SEPARATOR, "warn"))
         for nodes in side:
             states = {_cell(view, wave, node, number, end_us) for node in nodes}
-            shape, plain, style = CELLS[next(state for state in STATE_PRIORITY if state in states)]
+            shape, plain, style = CELL_GLYPHS[next(state for state in STATE_PRIORITY if state in states)]
             cells.append((cell_text(plain if ui.ascii else shape, layout.cells), style))
     informed = sum(arrival_round <= number for arrival_round, _ in wave.learned.values())
-    spans: list[Span] = [(f"{number:>4}".ljust(LEAD), "axis"), *merge_spans(cells)]
+    spans: list[Span] = [(f"{number:>4}".ljust(ROUND_LABEL_CELLS), "axis"), *merge_spans(cells)]
     spans += [(f"  {informed:>2}/{len(view.nodes):<2}", "title")]
-    return spans + _bar_with_expectation(view, ui, wave, number, informed, width - LEAD - layout.width - 8)
+    return spans + _bar_with_expectation(view, ui, wave, number, informed, width - ROUND_LABEL_CELLS - layout.width - 8)
 
 
 def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micros) -> str:
-    """Return a node's state (a key of `CELLS`) in round `number`, which ends at `end_us`."""
+    """Return a node's state (a key of `CELL_GLYPHS`) in round `number`, which ends at `end_us`."""
     if name == wave.rumour.origin:
         return "origin"
     learned = wave.learned.get(name)
@@ -166,20 +174,20 @@ def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micr
     origin = view.nodes.get(wave.rumour.origin)
     if node.process in ("paused", "down") and node.since_us <= end_us:
         return "dead" if node.process == "down" else "paused"
-    apart = origin is not None and node.side != origin.side
-    return "cut" if apart and wave.cut_since_us <= end_us else "not"
+    is_other_side = origin is not None and node.side != origin.side
+    return "cut" if is_other_side and wave.partitioned_since_us <= end_us else "not"
 
 
 def _bar_with_expectation(
-    view: ClusterView, ui: UiState, wave: Wave, number: int, informed: int, room: int
+    view: ClusterView, ui: UiState, wave: Wave, number: int, informed: int, max_cells: int
 ) -> list[Span]:
     """Draw a bar of informed nodes with a mark at the expected count, followed by the senders."""
-    if room < 8 or view.lab is None:
+    if max_cells < 8 or view.lab is None:
         return []
     nodes = len(view.nodes)
-    curve = expected(nodes, view.lab.fanout)
+    curve = expected_spread(nodes, view.lab.fanout)
     expected_count = curve[min(number, len(curve) - 1)]
-    cells = min(20, room - 2)
+    cells = min(20, max_cells - 2)
     text = bar(informed / nodes, cells, ascii=ui.ascii)
     mark = min(cells - 1, round(expected_count / nodes * cells))
     style = "good" if informed >= int(expected_count) else "warn"
@@ -187,13 +195,13 @@ def _bar_with_expectation(
     # The mark is drawn over the bar too, to show how far the spread is ahead of the curve.
     spans.append(("|" if ui.ascii else "┆", "axis"))
     spans.append((text[mark + 1 :], style))
-    if room - cells >= 12:
-        spans.append(("  " + _transfers(wave, number, room - cells - 4), "dim"))
+    if max_cells - cells >= 12:
+        spans.append(("  " + _describe_transfers(wave, number, max_cells - cells - 4), "dim"))
     return spans
 
 
-def _transfers(wave: Wave, number: int, room: int) -> str:
-    """List a round's senders and receivers, as in `n3→n1 n2, n5→n6`, or count the receivers if that exceeds `room`."""
+def _describe_transfers(wave: Wave, number: int, max_cells: int) -> str:
+    """List a round's senders and receivers, as in `n3→n1 n2, n5→n6`, or count the receivers if that is too long."""
     receivers_by_sender: dict[NodeId, list[NodeId]] = {}
     for receiver, (arrival_round, sender) in wave.learned.items():
         if arrival_round == number and receiver != wave.rumour.origin:
@@ -201,7 +209,7 @@ def _transfers(wave: Wave, number: int, room: int) -> str:
     if not receivers_by_sender:
         return f"starts at {wave.rumour.origin}" if number == 0 else "no new nodes"
     text = ", ".join(f"{sender}→{' '.join(receivers)}" for sender, receivers in receivers_by_sender.items())
-    return text if len(text) <= room else f"+{count(sum(map(len, receivers_by_sender.values())), 'node')}"
+    return text if len(text) <= max_cells else f"+{count(sum(map(len, receivers_by_sender.values())), 'node')}"
 
 
 def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
@@ -209,10 +217,10 @@ def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
     nodes = len(view.nodes)
     informed = len(wave.learned)
     fanout = view.lab.fanout
-    rounds = len(expected(nodes, fanout)) - 1
+    rounds = len(expected_spread(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"
     if width >= PUSH_ONLY_WIDTH_MIN:
-        model += f". Push-only gossip would need at least {floor_rounds(nodes, fanout)}"
+        model += f". Push-only gossip would need at least {min_push_rounds(nodes, fanout)}"
     newest = max((number for number, _ in wave.learned.values()), default=0)
     if informed >= nodes:
         elapsed_us = max(report.at_us for report in wave.rumour.learned) - wave.rumour.began_us
@@ -225,7 +233,7 @@ def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
                 )
             ]
         ]
-    missing = [node for node in by_side(view, view.nodes) if node not in wave.learned]
+    missing = [node for node in sorted_by_side(view, view.nodes) if node not in wave.learned]
     return [
         [(f"Reached {informed} of {nodes} nodes in {count(wave.last_round, 'round')}; {model}.", "")],
         [(f"Not reached: {_describe_unreached(view, wave, missing)}.", "warn")],
@@ -250,6 +258,6 @@ def _describe_unreached(view: ClusterView, wave: Wave, missing: list[NodeId]) ->
 
 def _legend(ui: UiState) -> list[Span]:
     spans: list[Span] = []
-    for state, (shape, plain, style) in CELLS.items():
-        spans += [(plain if ui.ascii else shape, style), (f" {WORDS.get(state, state)}  ", "dim")]
+    for state, (shape, plain, style) in CELL_GLYPHS.items():
+        spans += [(plain if ui.ascii else shape, style), (f" {LEGEND_LABELS.get(state, state)}  ", "dim")]
     return spans

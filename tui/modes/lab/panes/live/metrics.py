@@ -24,7 +24,7 @@ from tui.widgets.drawing.spans import clip, count, duration, fit, packed, wrappe
 LABEL_CELLS = 9
 VALUE_CELLS = 7
 # The number of sparklines kept when faults need the room. The last ones are dropped first.
-CURVES_MIN = 4
+SPARKLINES_MIN = 4
 # A fault that expires within this time is highlighted.
 SOON_US = 3_000_000
 _CLIENT_VISIBLE_CHECKS = ("acked", "linearizable")
@@ -32,57 +32,66 @@ _CLIENT_VISIBLE_CHECKS = ("acked", "linearizable")
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the sparklines, the active faults and the check results."""
-    checks = _check_rows(view, ui, width, height - CURVES_MIN - (2 if view.faults else 1))
-    faults = _faults(view, ui, width, max(2, height - CURVES_MIN - len(checks)))
-    curves = _curves(view, ui, width)[: max(CURVES_MIN, height - len(faults) - len(checks))]
-    blank: list[Row] = [()] if height - len(curves) - len(faults) - len(checks) >= 2 else []
-    return fit([*curves, *blank, *faults, *blank, *checks], width, height)
+    checks = _check_rows(view, ui, width, height - SPARKLINES_MIN - (2 if view.faults else 1))
+    faults = _fault_rows(view, ui, width, max(2, height - SPARKLINES_MIN - len(checks)))
+    sparklines = _sparklines(view, ui, width)[: max(SPARKLINES_MIN, height - len(faults) - len(checks))]
+    blank: list[Row] = [()] if height - len(sparklines) - len(faults) - len(checks) >= 2 else []
+    return fit([*sparklines, *blank, *faults, *blank, *checks], width, height)
 
 
-def _curves(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    room = max(4, width - LABEL_CELLS - VALUE_CELLS - 2)
-    series = view.series[-room:]
+def _sparklines(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+    cells = max(4, width - LABEL_CELLS - VALUE_CELLS - 2)
+    series = view.series[-cells:]
     if not series:
         return [((" waiting for the first sample", "dim"),)]
     last = series[-1]
     tenths = 10 * (view.lab.threshold if view.lab else 8.0)
     phi_label = "phi max" if ui.ascii else "φ max"
-    phi_top = max(1.25 * tenths, 1.0)
+    phi_full_scale = max(1.25 * tenths, 1.0)
     return [
-        _curve(ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", room, "good"),
-        _curve(ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", room, "accent"),
-        _leader_curve(view, ui, series, room),
-        _curve(ui, phi_label, series, lambda s: s.phi_max_tenths, phi_text(last.phi_max_tenths), room, "warn", phi_top),
-        _curve(ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", room, "bad"),
-        _curve(ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", room, "dim"),
+        _sparkline(ui, "writes/s", series, lambda s: s.commit_per_s, f"{last.commit_per_s:.0f}", cells, "good"),
+        _sparkline(ui, "ops/s", series, lambda s: s.ops_per_s, f"{last.ops_per_s:.0f}", cells, "accent"),
+        _leader_line(view, ui, series, cells),
+        _sparkline(
+            ui,
+            phi_label,
+            series,
+            lambda s: s.phi_max_tenths,
+            phi_text(last.phi_max_tenths),
+            cells,
+            "warn",
+            phi_full_scale,
+        ),
+        _sparkline(ui, "drops/s", series, lambda s: s.dropped_per_s, f"{last.dropped_per_s:.0f}", cells, "bad"),
+        _sparkline(ui, "gossip/s", series, lambda s: s.gossip_per_s, f"{last.gossip_per_s:.0f}", cells, "dim"),
     ]
 
 
-def _curve(
+def _sparkline(
     ui: UiState,
     label: str,
     series: Sequence[Sample],
     value_of: Callable[[Sample], float],
     value: str,
-    room: int,
+    cells: int,
     style: str,
-    top: float = 0.0,
+    full_scale: float = 0.0,
 ) -> Row:
-    """Draw a labelled sparkline `room` cells wide. `top` is the full-scale value; 0 scales to the largest sample."""
+    """Draw a labelled sparkline. `full_scale` is the value of a full bar; 0 scales to the largest sample."""
     bars = BARS_ASCII if ui.ascii else BARS
     values = [value_of(sample) for sample in series]
-    scale = top or max(*values, 1.0)
+    scale = full_scale or max(*values, 1.0)
     text = "".join(bars[min(8, max(1 if v > 0 else 0, round(8 * v / scale)))] for v in values)
-    return ((f" {label:<{LABEL_CELLS}}", "dim"), (text.rjust(room), style), (value.rjust(VALUE_CELLS), ""))
+    return ((f" {label:<{LABEL_CELLS}}", "dim"), (text.rjust(cells), style), (value.rjust(VALUE_CELLS), ""))
 
 
-def _leader_curve(view: ClusterView, ui: UiState, series: Sequence[Sample], room: int) -> Row:
+def _leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample], cells: int) -> Row:
     """Draw a line that is solid while the cluster has a leader and broken while it has none."""
     leader_glyph, gap_glyph = ("=", " ") if ui.ascii else ("━", "╍")
     text = "".join(leader_glyph if sample.has_leader else gap_glyph for sample in series)
     leader_term = next((r for r in reversed(view.reigns) if not r.ended_us), None)
     value = f"{leader_term.node}/{leader_term.term}" if leader_term is not None else "none"
-    spans: list[Span] = [(f" {'leader':<{LABEL_CELLS}}", "dim"), (" " * (room - len(text)), "")]
+    spans: list[Span] = [(f" {'leader':<{LABEL_CELLS}}", "dim"), (" " * (cells - len(text)), "")]
     run = ""
     for cell in text:
         if run and cell != run[-1]:
@@ -93,61 +102,61 @@ def _leader_curve(view: ClusterView, ui: UiState, series: Sequence[Sample], room
     return (*spans, (value.rjust(VALUE_CELLS), "" if leader_term is not None else "bad"))
 
 
-def _faults(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
+def _fault_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     active = sorted(view.faults.values(), key=lambda fault: fault.fault.id)
     if not active:
         return [((" no active faults", "dim"),)]
     keys = "  u undo last, H heal all" if width >= 42 else "  u undo, H heal all"
     head: Row = ((" FAULTS", "heading"), ("" if ui.observer else keys, "dim"))
-    shown = active[-max(1, room - 1) :]
-    lines = [clip(_fault(view, fault, width), width) for fault in shown]
+    shown = active[-max(1, max_rows - 1) :]
+    lines = [clip(_fault_row(view, fault, width), width) for fault in shown]
     if len(shown) < len(active):
         lines[0] = ((f" and {len(active) - len(shown) + 1} more (press 6 to list)", "dim"),)
     return [head, *lines]
 
 
-def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
+def _fault_row(view: ClusterView, fault: FaultView, width: int) -> Row:
     began = fault.fault
-    left = remaining_us(view, began)
+    left_us = remaining_us(view, began)
     number = f" #{began.id:<2} "
     text = display_command(began.text)
-    ends = f"{duration(left)} left" if began.until_us else f"for {duration(view.now_us - began.at_us)}"
-    if began.until_us and len(number + text + ends) + 1 > width:
-        ends = duration(left)
-    room = max(8, width - len(number) - len(ends) - 1)
-    if began.until_us and len(text) > room:
+    time_text = f"{duration(left_us)} left" if began.until_us else f"for {duration(view.now_us - began.at_us)}"
+    if began.until_us and len(number + text + time_text) + 1 > width:
+        time_text = duration(left_us)
+    text_cells = max(8, width - len(number) - len(time_text) - 1)
+    if began.until_us and len(text) > text_cells:
         text = re.sub(r" for \S+$", "", text)  # the remaining time is shown next to it
-    text = text if len(text) <= room else text[: room - 1] + "…"
+    text = text if len(text) <= text_cells else text[: text_cells - 1] + "…"
     return (
         (number, "dim"),
-        (text.ljust(room), "warn"),
-        (f" {ends}", "bad" if began.until_us and left < SOON_US else "dim"),
+        (text.ljust(text_cells), "warn"),
+        (f" {time_text}", "bad" if began.until_us and left_us < SOON_US else "dim"),
     )
 
 
-def _check_rows(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
+def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     """Return violated and inconclusive checks with their evidence, then a summary of the passing ones."""
     marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
     failing = [
         check for state in marks for check in _client_visible_first(view.lights.values()) if check.state == state
     ]
     if not failing:
-        return _passing_checks(view, ui, width, max(1, room)) or [((" not checked yet", "dim"),)]
-    spare = max(0, room - len(failing))
+        return _passing_checks(view, ui, width, max(1, max_rows)) or [((" not checked yet", "dim"),)]
+    spare = max(0, max_rows - len(failing))
     lines: list[Row] = []
-    for place, check in enumerate(failing):
+    for index, check in enumerate(failing):
         mark, style = marks[check.state]
-        if len(lines) >= room - 1 > 0 and place < len(failing) - 1:
-            return [*lines, ((f" {mark} and {len(failing) - place} more (press 6 to list)", style),)]
+        if len(lines) >= max_rows - 1 > 0 and index < len(failing) - 1:
+            return [*lines, ((f" {mark} and {len(failing) - index} more (press 6 to list)", style),)]
         status = f"{display_check(check.light)} {check.state}"
         detail = f"{status}: {describe_check(check)}"
-        rows_max = 2 if spare > 0 or not place else 1
+        rows_max = 2 if spare > 0 or not index else 1
         if rows_max == 1 and len(detail) > width - 4:
             detail = status  # truncated evidence is not useful
         rows = wrapped(detail, width - 1, style, f" {mark} ", style, lines_max=rows_max)
         spare -= len(rows) - 1
         lines += rows
-    return [*lines, *_passing_checks(view, ui, width, room - len(lines))]
+    return [*lines, *_passing_checks(view, ui, width, max_rows - len(lines))]
 
 
 def _client_visible_first(checks: Iterable[LightChanged]) -> list[LightChanged]:
@@ -158,10 +167,10 @@ def _client_visible_first(checks: Iterable[LightChanged]) -> list[LightChanged]:
     )
 
 
-def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
-    """Return the number of passing checks, with a breakdown if it fits in `room` rows."""
+def _passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
+    """Return the number of passing checks, with a breakdown if it fits in `max_rows` rows."""
     passing = {check.light for check in view.lights.values() if check.state == "ok"}
-    if not passing or room < 1:
+    if not passing or max_rows < 1:
         return []
     invariants = len(passing - {*_CLIENT_VISIBLE_CHECKS})
     parts = [count(invariants, "invariant")] if invariants else []
@@ -171,8 +180,8 @@ def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> li
     mark = "ok" if ui.ascii else "✓"
     total = f"{len(passing)}/{len(view.lights)} checks pass"
     lines = packed([f"{total}:", *(f"{part}," for part in parts[:-1]), parts[-1]], width - len(mark) - 2, " ")
-    if len(lines) > room:
+    if len(lines) > max_rows:
         lines = [total]
     return [
-        ((f" {mark if not place else ' ' * len(mark)} ", "good"), (text, "good")) for place, text in enumerate(lines)
+        ((f" {mark if not index else ' ' * len(mark)} ", "good"), (text, "good")) for index, text in enumerate(lines)
     ]

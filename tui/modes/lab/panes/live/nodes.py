@@ -14,9 +14,9 @@ from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
-from tui.modes.lab.connectivity import by_side, is_partitioned, remaining_us, side_letter
-from tui.modes.lab.panes.pulse import VERDICTS, phi_text, side_style
-from tui.modes.lab.panes.suspicion import NO_EVIDENCE, phi_tenths, reports
+from tui.modes.lab.connectivity import is_partitioned, remaining_us, side_letter, sorted_by_side
+from tui.modes.lab.panes.pulse import QUORUM_STYLES, phi_text, side_style
+from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import SHAPES, shape, state_name, states_of
@@ -43,7 +43,7 @@ SPELLED_NODES_MAX = 16
 # Names that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
 # Labels for the fault column, by fault kind. Other kinds are shown by name.
-SHORT = {
+FAULT_LABELS = {
     "pause": "‖ pause",
     "crash": "✖ crash",
     "isolate": "╳ isolated",
@@ -58,15 +58,15 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     shown = order(view, ui)
     if not shown:
         return fit([[(" waiting for the first node …", "dim")]], width, height)
-    spelled = width >= SPELLED_WIDTH_MIN and len(view.nodes) <= SPELLED_NODES_MAX
-    columns = _columns(width, spelled=spelled)
-    heading = _heading(columns, ui, spelled=spelled)
-    body = _body(view, ui, shown, columns, width, spelled=spelled)
+    spell_roles = width >= SPELLED_WIDTH_MIN and len(view.nodes) <= SPELLED_NODES_MAX
+    columns = _columns(width, spell_roles=spell_roles)
+    heading = _heading(columns, ui, spell_roles=spell_roles)
+    body = _body(view, ui, shown, columns, width, spell_roles=spell_roles)
     focus = next((y for y, (node, _) in enumerate(body) if node == ui.of(LabState).cursor), 0)
-    room = max(1, height - 1)
-    if len(body) <= room or room == 1:
-        return fit([heading, *(body[y][1] for y in window_around(len(body), focus, room))], width, height)
-    visible = [body[y] for y in window_around(len(body), focus, room - 1)]
+    available = max(1, height - 1)
+    if len(body) <= available or available == 1:
+        return fit([heading, *(body[y][1] for y in window_around(len(body), focus, available))], width, height)
+    visible = [body[y] for y in window_around(len(body), focus, available - 1)]
     hidden = len(shown) - sum(bool(node) for node, _ in visible)
     return fit([heading, *(row for _, row in visible), ((f"   … {hidden} more", "dim"),)], width, height)
 
@@ -77,37 +77,39 @@ def order(view: ClusterView, ui: UiState) -> list[NodeId]:
     If none matches, the filter is taken to be for the log, and all nodes are returned.
     """
     state = ui.of(LabState)
-    every = sorted_by_number(view.nodes)
-    wanted = [
-        node for node in every if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))
-    ] or every
+    all_nodes = sorted_by_number(view.nodes)
+    matching = [
+        node for node in all_nodes if ui.filter in node or any(ui.filter in word for word in _filter_words(view, node))
+    ] or all_nodes
     if state.order == "commit":
-        return sorted(wanted, key=lambda node: -_commit(view.nodes[node]))
-    return by_side(view, wanted) if state.order == "side" else wanted
+        return sorted(matching, key=lambda node: -_commit(view.nodes[node]))
+    return sorted_by_side(view, matching) if state.order == "side" else matching
 
 
 def _filter_words(view: ClusterView, node: NodeId) -> tuple[str, ...]:
-    known = view.nodes[node]
-    return (known.process, known.state.role if known.state else "")
+    node_view = view.nodes[node]
+    return (node_view.process, node_view.state.role if node_view.state else "")
 
 
 def _commit(node: NodeView) -> int:
     return node.state.commit if node.state is not None else -1
 
 
-def _columns(width: int, *, spelled: bool) -> list[tuple[str, int]]:
-    room = width - NAME_CELLS - (ROLE_CELLS_SPELLED + FAULT_CELLS_SPELLED if spelled else ROLE_CELLS + FAULT_CELLS)
+def _columns(width: int, *, spell_roles: bool) -> list[tuple[str, int]]:
+    available = (
+        width - NAME_CELLS - (ROLE_CELLS_SPELLED + FAULT_CELLS_SPELLED if spell_roles else ROLE_CELLS + FAULT_CELLS)
+    )
     kept: list[str] = []
     for name, cells, _ in sorted(COLUMNS, key=lambda column: column[2]):
-        if cells <= room:
+        if cells <= available:
             kept.append(name)
-            room -= cells
+            available -= cells
     return [(name, cells) for name, cells, _ in COLUMNS if name in kept]
 
 
-def _heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spelled: bool) -> list[Span]:
+def _heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spell_roles: bool) -> list[Span]:
     names = "".join(("phi" if name == "φ" and ui.ascii else name).rjust(cells) for name, cells in columns)
-    role = "role".ljust(ROLE_CELLS_SPELLED - 1) if spelled else "st "
+    role = "role".ljust(ROLE_CELLS_SPELLED - 1) if spell_roles else "st "
     return [(f"   {'node':<5}{role}", "axis"), (names, "axis"), ("  fault", "axis")]
 
 
@@ -122,11 +124,11 @@ class _RowInputs(NamedTuple):
     phi_tenths: int
     threshold: float
     lag: int | None
-    pointed: bool
+    is_selected: bool
     marked: bool
     name_style: str
     ascii: bool
-    spelled: bool
+    spell_roles: bool
     note: tuple[Span, ...]
 
 
@@ -137,12 +139,12 @@ def _body(
     columns: Sequence[tuple[str, int]],
     width: int,
     *,
-    spelled: bool,
+    spell_roles: bool,
 ) -> list[tuple[NodeId, Row]]:
     state = ui.of(LabState)
     states = states_of(view)
     suspicion = suspicions(view)
-    top = max((_commit(node) for node in view.nodes.values()), default=0)
+    highest_commit = max((_commit(node) for node in view.nodes.values()), default=0)
     leader = current_leader(view)
     threshold = 10 * (view.lab.threshold if view.lab else 8.0)
     faults = _faults_by_node(view)
@@ -159,7 +161,7 @@ def _body(
         style = (
             "cursor" if is_selected else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
         )
-        lag = None if leader is not None and leader.node == name else top - _commit(node)
+        lag = None if leader is not None and leader.node == name else highest_commit - _commit(node)
         note = tuple(_fault_column(view, ui, node, states[name], faults.get(name, ())))
         inputs = _RowInputs(
             states[name],
@@ -170,7 +172,7 @@ def _body(
             marked,
             style,
             ui.ascii,
-            spelled,
+            spell_roles,
             note,
         )
         body.append((name, _row(node, inputs, tuple(columns), width)))
@@ -186,7 +188,7 @@ def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], sid
         (f" {line} ", "line"),
         (letter, f"{side_style(side)}+bold"),
         (count, "dim"),
-        (quorum.word, VERDICTS[quorum.word]),
+        (quorum.word, QUORUM_STYLES[quorum.word]),
     ]
     used = sum(len(text) for text, _ in head)
     return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)
@@ -195,17 +197,17 @@ def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], sid
 def suspicions(view: ClusterView) -> dict[NodeId, int]:
     """Return the highest φ, in tenths, that any running node reports for each node."""
     nodes = tuple(view.nodes)
-    columns = zip(*(phi_tenths(state, nodes) for state in reports(view)), strict=True)
+    columns = zip(*(phi_tenths(state, nodes) for state in current_reports(view)), strict=True)
     return {node: highest for node, highest in zip(nodes, map(max, columns), strict=False) if highest != NO_EVIDENCE}
 
 
 def _cells(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
     state = node.state
-    hot = (
+    phi_style = (
         "bad" if inputs.phi_tenths >= inputs.threshold else "warn" if inputs.phi_tenths >= inputs.threshold / 2 else ""
     )
     cells = {
-        "φ": (phi_text(inputs.phi_tenths), hot),
+        "φ": (phi_text(inputs.phi_tenths), phi_style),
         "side": (side_letter(node.side), side_style(node.side)),
     }
     if state is None:
@@ -238,32 +240,34 @@ def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
 
 @memoize_last_per_node
 def _row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
-    pointer = (">" if inputs.ascii else "▸") if inputs.pointed else " "
-    tick = ("+" if inputs.ascii else "•") if inputs.marked else " "
+    pointer = (">" if inputs.ascii else "▸") if inputs.is_selected else " "
+    mark = ("+" if inputs.ascii else "•") if inputs.marked else " "
     dimmed = node.process != "up"
     cells = _cells(node, inputs)
     glyph = shape(inputs.state, inputs.ascii)
     full_name = state_name(node, inputs.state)
     role = (
-        f" {glyph} {SHORT_ROLES.get(full_name, full_name)}" if inputs.spelled else f"{glyph}{SHAPES[inputs.state][2]}"
+        f" {glyph} {SHORT_ROLES.get(full_name, full_name)}"
+        if inputs.spell_roles
+        else f"{glyph}{SHAPES[inputs.state][2]}"
     )
     spans: list[Span] = [
-        (pointer, "cursor" if inputs.pointed else ""),
-        (tick, "marked"),
+        (pointer, "cursor" if inputs.is_selected else ""),
+        (mark, "marked"),
         (f" {node.node:<4}", inputs.name_style),
-        (role.ljust(ROLE_CELLS_SPELLED if inputs.spelled else ROLE_CELLS), inputs.state),
+        (role.ljust(ROLE_CELLS_SPELLED if inputs.spell_roles else ROLE_CELLS), inputs.state),
     ]
     for name, cells_wide in columns:
         text, style = cells[name]
         spans.append((text.rjust(cells_wide), "faint" if dimmed and style in ("", "dim") else style))
     spans.append(("  ", ""))
-    return clip([*spans, *_fitting(inputs.note, width - width_of(spans))], width)
+    return clip([*spans, *_fit_parts(inputs.note, width - width_of(spans))], width)
 
 
-def _fitting(note: Sequence[Span], room: int) -> Row:
+def _fit_parts(note: Sequence[Span], available: int) -> Row:
     """Keep the first part and as many further whole parts as fit, because a truncated duration would mislead."""
     kept = [*note]
-    while len(kept) > 1 and width_of(kept) - 1 > room:  # ignore the trailing space
+    while len(kept) > 1 and width_of(kept) - 1 > available:  # ignore the trailing space
         kept.pop()
     return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
 
@@ -279,26 +283,26 @@ def _fault_column(
         spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
     for fault_view in faults[:2]:
         fault = fault_view.fault
-        left = [(f"{duration(remaining_us(view, fault))} ", "warn")] if fault.until_us else []
-        label = SHORT.get(fault.kind, fault.kind)
+        remaining = [(f"{duration(remaining_us(view, fault))} ", "warn")] if fault.until_us else []
+        label = FAULT_LABELS.get(fault.kind, fault.kind)
         name = label.split()[-1] if ui.ascii else label
-        spans += [(f"{name} ", "warn"), *left, (f"#{fault.id} ", "warn")]
+        spans += [(f"{name} ", "warn"), *remaining, (f"#{fault.id} ", "warn")]
     if node.process == "down" and not faults:
         spans.append((node.why, "dead"))
-    if step := pending_step(view, node.node):
+    if step := pending_membership_step(view, node.node):
         spans.append((f"{step} ", "warn"))
     return spans
 
 
-def pending_step(view: ClusterView, node: NodeId) -> str:
+def pending_membership_step(view: ClusterView, node: NodeId) -> str:
     """Return the node's part in a pending membership change, or ""."""
     if view.group is None:
         return ""
     group = view.group.membership
-    stays = group.goal or group.voters
-    if node in stays and not group.is_voter(node):
+    target_voters = group.goal or group.voters
+    if node in target_voters and not group.is_voter(node):
         return "catching up"
-    if group.is_voter(node) and node not in stays:
+    if group.is_voter(node) and node not in target_voters:
         return "leaving" if group.outgoing else "will leave"
     if not view.group.committed and node in group.learners:
         return "joining"

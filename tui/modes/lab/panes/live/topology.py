@@ -10,14 +10,14 @@ from cluster.telemetry.partition_sides import dropped_between_sides
 from cluster.telemetry.quorum import NO_QUORUM, blocked_links, quorum_size, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
-from tui.modes.lab.panes.pulse import VERDICTS, side_style
+from tui.modes.lab.panes.pulse import QUORUM_STYLES, side_style
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas, Place
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import fit, packed
 
-LINKS_MAX = 16  # more nodes than this, and the lines hide the nodes
+LINKED_NODES_MAX = 16  # more nodes than this, and the lines hide the nodes
 ONE_WAY_MAX = 3
 MARGIN_CELLS = 3
 
@@ -30,12 +30,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     canvas = Canvas(width, height - 1 - len(notes))
     sides = [side for side in view.sides if side] or [tuple(view.nodes)]
     states = states_of(view)
-    places = _places(ui, sides, canvas)
-    _links(view, ui, canvas, places, states)
+    positions = _place_nodes(ui, sides, canvas)
+    _draw_links(view, ui, canvas, positions, states)
     for number in range(1, len(sides)):
         _draw_partition(ui, canvas, _left_edge(number, sides, width))
-    for node, (x, y) in places.items():
-        _node(view, ui, canvas, node, states[node], (x, y), small=len(view.nodes) > 24)
+    for node, (x, y) in positions.items():
+        _draw_node(view, ui, canvas, node, states[node], (x, y), numbers_only=len(view.nodes) > 24)
     return fit([*canvas.rows(), _captions(view, sides, width), *notes], width, height)
 
 
@@ -45,53 +45,53 @@ def _left_edge(number: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> 
     return round(width * sum(weights[:number]) / sum(weights))
 
 
-def _places(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) -> dict[NodeId, Place]:
-    places: dict[NodeId, Place] = {}
+def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) -> dict[NodeId, Place]:
+    positions: dict[NodeId, Place] = {}
     for number, side in enumerate(sides):
         left = _left_edge(number, sides, canvas.width) + (1 if number else 0)
         right = _left_edge(number + 1, sides, canvas.width)
-        lay = (
-            _ring
+        arrange = (
+            _place_on_ring
             if ui.of(LabState).layout == "ring" and len(side) <= 2 * (canvas.height + (right - left) // 6)
-            else _grid
+            else _place_on_grid
         )
-        places |= lay(side, left, right - left, canvas.height)
-    return places
+        positions |= arrange(side, left, right - left, canvas.height)
+    return positions
 
 
-def _ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
+def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
     """Place the nodes clockwise on a ring, starting at the top."""
     middle_x = left + (width - 1) / 2
     middle_y = (height - 1) / 2
     radius_x = max(0.0, width / 2 - MARGIN_CELLS)
     radius_y = max(0.0, height / 2 - 1)
-    places: dict[NodeId, Place] = {}
+    positions: dict[NodeId, Place] = {}
     for number, node in enumerate(side):
         angle = 2 * math.pi * number / len(side) - math.pi / 2
         if len(side) == 1:
             radius_x = radius_y = 0.0
-        places[node] = (round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle)))
-    return places
+        positions[node] = (round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle)))
+    return positions
 
 
-def _grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
+def _place_on_grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
     """Place the nodes row by row."""
     cell = 5
-    across = max(1, min(len(side), (width - 2) // cell))
-    down = -(-len(side) // across)
-    gap = max(1, min(3, height // max(1, down)))
-    top = max(0, (height - gap * (down - 1) - 1) // 2)
+    column_count = max(1, min(len(side), (width - 2) // cell))
+    row_count = -(-len(side) // column_count)
+    gap = max(1, min(3, height // max(1, row_count)))
+    top = max(0, (height - gap * (row_count - 1) - 1) // 2)
     return {
-        node: (left + 2 + cell * (number % across), min(height - 1, top + gap * (number // across)))
+        node: (left + 2 + cell * (number % column_count), min(height - 1, top + gap * (number // column_count)))
         for number, node in enumerate(side)
     }
 
 
-def _links(
-    view: ClusterView, ui: UiState, canvas: Canvas, places: dict[NodeId, Place], states: dict[NodeId, str]
+def _draw_links(
+    view: ClusterView, ui: UiState, canvas: Canvas, positions: dict[NodeId, Place], states: dict[NodeId, str]
 ) -> None:
     """Draw a line from each leader to the running nodes it reaches: dots if healthy, tildes if degraded."""
-    if len(view.nodes) > LINKS_MAX:
+    if len(view.nodes) > LINKED_NODES_MAX:
         return
     blocked = blocked_links(view)
     degraded = {(link.source, link.target) for link in view.plan.links if not link.cut}
@@ -99,17 +99,17 @@ def _links(
     for leader, state in states.items():
         if state not in ("leader", "stale"):
             continue
-        for other, place in places.items():
-            apart = (leader, other) in blocked or (other, leader) in blocked
+        for other, position in positions.items():
+            is_blocked = (leader, other) in blocked or (other, leader) in blocked
             if (
                 other == leader
-                or apart
+                or is_blocked
                 or states[other] in ("dead", "paused")
                 or view.nodes[other].side != view.nodes[leader].side
             ):
                 continue
-            bad = (leader, other) in degraded or (other, leader) in degraded
-            canvas.line(places[leader], place, tilde if bad else dot, "warn" if bad else "line")
+            is_degraded = (leader, other) in degraded or (other, leader) in degraded
+            canvas.line(positions[leader], position, tilde if is_degraded else dot, "warn" if is_degraded else "line")
 
 
 def _draw_partition(ui: UiState, canvas: Canvas, x: int) -> None:
@@ -118,20 +118,20 @@ def _draw_partition(ui: UiState, canvas: Canvas, x: int) -> None:
         canvas.put(x, y, ("X" if cross else "|") if ui.ascii else ("╳" if cross else "╎"), "bad" if cross else "line")
 
 
-def _node(
-    view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, place: Place, *, small: bool
+def _draw_node(
+    view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, position: Place, *, numbers_only: bool
 ) -> None:
-    """Draw a node's glyph at `place`, followed by its name."""
+    """Draw a node's glyph at `position`, followed by its name."""
     lab_state = ui.of(LabState)
-    x = min(place[0], canvas.width - (1 if small else 1 + len(node)))
-    canvas.put(x, place[1], shape(state, ui.ascii), state)
+    x = min(position[0], canvas.width - (1 if numbers_only else 1 + len(node)))
+    canvas.put(x, position[1], shape(state, ui.ascii), state)
     if node == lab_state.cursor:
         style = "cursor"
     elif node in lab_state.marked:
         style = "marked"
     else:
         style = side_style(view.nodes[node].side)
-    canvas.put(x + 1, place[1], node[1:] if small else node, style)
+    canvas.put(x + 1, position[1], node[1:] if numbers_only else node, style)
 
 
 def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int) -> Row:
@@ -141,7 +141,7 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
     shown = [quorum for quorum, side in zip(quorum_statuses(view), view.sides or sides, strict=True) if side]
     for number, quorum in enumerate(shown):
         status = quorum.word
-        style = VERDICTS[quorum.word]
+        style = QUORUM_STYLES[quorum.word]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""

@@ -22,8 +22,8 @@ from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import count, duration, fit, width_of, window_around
 from tui.widgets.log_cells import COMMIT_MARK, entry_spans, first_overwritten_index, term_style
 
-STEP = 10
-LEAST_CELLS = 4  # a lane with fewer visible entries, none committed, shows its tail instead
+AXIS_STEP = 10
+VISIBLE_ENTRIES_MIN = 4  # a lane with fewer visible entries, none committed, shows its tail instead
 TAIL_CELLS = 8  # entries shown of a lane that ends before the window
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
@@ -51,27 +51,27 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     layout = _lay_out(view, ui, voters, width)
     axis = _axis(layout)[: 2 if height >= 7 else 1]
     legend = _legend(view, width, ascii=ui.ascii) if height >= 4 else []
-    room = height - len(axis) - len(legend)
+    free_rows = height - len(axis) - len(legend)
     lines = _lanes_in_order(view, ui, voters)
     focus = lines.index(state.cursor) if state.cursor in lines else 0
-    shown = window_around(len(lines), focus, room)
-    drawn = [_line(view, ui, lines[place], layout) for place in shown]
+    shown = window_around(len(lines), focus, free_rows)
+    lane_rows = [_line(view, ui, lines[index], layout) for index in shown]
     if len(shown) < len(lines) and legend:
         hidden = sum(isinstance(line, str) for line in lines) - sum(isinstance(lines[p], str) for p in shown)
         short = _legend(view, 0, ascii=ui.ascii)
         legend[0] = [(f"{count(hidden, 'voter')} not shown (↑ ↓ to scroll) · ", "warn"), *short[0]]
-    return fit([*axis, *drawn, *legend], width, height, ascii=ui.ascii)
+    return fit([*axis, *lane_rows, *legend], width, height, ascii=ui.ascii)
 
 
 def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: int) -> _Layout:
     left = 2 + (2 if is_partitioned(view) else 0) + max(len(v) for v in voters) + 3
-    columns = tuple((name, cells) for name, cells, least in COLUMNS if width >= least)
+    columns = tuple((name, cells) for name, cells, min_width in COLUMNS if width >= min_width)
     cells = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
     states = [view.nodes[v].state for v in voters]
     newest = max((state.last_index for state in states if state is not None), default=0)
     last = max(newest - ui.scroll, min(newest, cells - 1))
     needed = last + 2 - cells  # one cell more for the commit mark
-    first = 1 if needed <= 1 else -(-(needed - 1) // STEP) * STEP + 1
+    first = 1 if needed <= 1 else -(-(needed - 1) // AXIS_STEP) * AXIS_STEP + 1
     return _Layout(left, cells, first, columns, states_of(view), current_leader(view), _progress(view, voters))
 
 
@@ -89,7 +89,7 @@ def _axis(layout: _Layout) -> list[list[Span]]:
     """Return the rows of log indexes and tick marks above the lanes."""
     numbers = [" "] * layout.cells
     ticks = [" "] * layout.cells
-    for index in range(-(-layout.first // STEP) * STEP, layout.first + layout.cells, STEP):
+    for index in range(-(-layout.first // AXIS_STEP) * AXIS_STEP, layout.first + layout.cells, AXIS_STEP):
         text = str(index)
         column = index - layout.first
         start = column - len(text) + 1
@@ -141,22 +141,22 @@ def _side_separator(view: ClusterView, side: int, layout: _Layout) -> list[Span]
     """Draw the separator above a side, with its quorum status."""
     side_voters = [v for v in voters_of(view) if view.nodes[v].side == side]
     alive = [v for v in side_voters if is_running(view.nodes[v])]
-    verdict = "has a quorum" if len(alive) >= quorum_size(view) else f"needs {quorum_size(view)}"
-    text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} voters running, {verdict} "
+    status = "has a quorum" if len(alive) >= quorum_size(view) else f"needs {quorum_size(view)}"
+    text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} voters running, {status} "
     line = f"  ┄┄ {text}".ljust(layout.left + layout.cells, "┄")
     return [(line[: layout.left + layout.cells], "warn"), *([("│", "axis")] if layout.columns else [])]
 
 
 def _lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list[Span]:
     node = view.nodes[name]
-    spans = _head(view, ui, node, layout)
+    spans = _lane_label(view, ui, node, layout)
     state = node.state
     if state is None:
         spans.append(("no report yet"[: layout.cells], "dim"))
     elif state.last_index < layout.first or (
-        state.commit < layout.first and state.last_index < layout.first + LEAST_CELLS
+        state.commit < layout.first and state.last_index < layout.first + VISIBLE_ENTRIES_MIN
     ):
-        spans += _far_behind(state, layout, ascii=ui.ascii)
+        spans += _log_tail(state, layout, ascii=ui.ascii)
     else:
         overwritten_from = first_overwritten_index(state, layout.leader)
         used = width_of(spans)
@@ -171,7 +171,7 @@ def _lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list
     return spans
 
 
-def _far_behind(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
+def _log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
     """Draw the last entries of a log that ends before the visible window."""
     if not state.last_index:
         return [("empty log"[: layout.cells], "dim")]
@@ -187,16 +187,18 @@ def _cell(text: str, cells: int) -> str:
     return text[: cells - 1].ljust(cells)
 
 
-def _head(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
+def _lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
     lab_state = ui.of(LabState)
     state = layout.states[node.node]
-    picked = node.node == lab_state.cursor
+    is_selected = node.node == lab_state.cursor
     marked = node.node in lab_state.marked
-    spans: list[Span] = [(("▸" if picked else "•" if marked else " ") + " ", "cursor" if picked else "marked")]
+    spans: list[Span] = [
+        (("▸" if is_selected else "•" if marked else " ") + " ", "cursor" if is_selected else "marked")
+    ]
     if is_partitioned(view):
         letter = side_letter(node.side)
         spans.append((f"{letter} ", f"side.{letter.lower()}"))
-    spans.append((f"{node.node} ".ljust(layout.left - width_of(spans) - 2), "title" if picked else ""))
+    spans.append((f"{node.node} ".ljust(layout.left - width_of(spans) - 2), "title" if is_selected else ""))
     spans.append((shape(state, ui.ascii) + " ", state))
     return spans
 
@@ -237,16 +239,16 @@ def _legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
     """Return the legend, with the number of observers if there is room."""
     leader = current_leader(view)
     term = leader.term if leader is not None else max(1, highest_term(view))
-    roomy = width >= 100
+    is_wide = width >= 100
     spans: list[Span] = [
         (str(term % 10), term_style(term)),
-        (f" = {'entry from ' if roomy else ''}term {term} · ", "dim"),
+        (f" = {'entry from ' if is_wide else ''}term {term} · ", "dim"),
         (COMMIT_MARK[ascii], "commit"),
-        (" commit index (later entries are uncommitted)" if roomy else " commit index", "dim"),
+        (" commit index (later entries are uncommitted)" if is_wide else " commit index", "dim"),
     ]
     if leader is not None:
-        fate = f" will be overwritten by {leader.node}'s log" if roomy else " to be overwritten"
-        spans += [(" · ", "dim"), ("!", "bad"), (fate, "dim")]
+        conflict_text = f" will be overwritten by {leader.node}'s log" if is_wide else " to be overwritten"
+        spans += [(" · ", "dim"), ("!", "bad"), (conflict_text, "dim")]
     observers = len(view.nodes) - len(voters_of(view))
     if observers and width >= 140:
         spans.append((f" · {count(observers, 'observer has', 'observers have')} no log", "dim"))

@@ -20,9 +20,9 @@ from tui.widgets.drawing.spans import bar, count, duration, fit, window_around
 BAR_CELLS_MAX = 24
 FIXED_CELLS = 52
 CAUSE_CELLS = 22
-NARROW = FIXED_CELLS + CAUSE_CELLS  # narrower panes omit the next index and the state
+FULL_TABLE_WIDTH_MIN = FIXED_CELLS + CAUSE_CELLS  # narrower panes omit the next index and the state
 # The minimum scale of the lag bars, so that a lag of three entries does not fill one.
-LAG_SCALE_LEAST = 20
+LAG_SCALE_MIN = 20
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -30,14 +30,14 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     leader = current_leader(view)
     if leader is None:
         return fit([[("No leader, so no replication.", "warn")]], width, height, ascii=ui.ascii)
-    drawn = _table(view, ui, leader, width, height)
+    table_rows = _table(view, ui, leader, width, height)
     for name, node in view.nodes.items():
         state = node.state
         if state is None or state.role != "leader" or name == leader.node or node.process == "down":
             continue
-        if height - len(drawn) >= 4:
-            drawn += [[("", "")], *_table(view, ui, state, width, height - len(drawn) - 1)]
-    return fit(drawn, width, height, ascii=ui.ascii)
+        if height - len(table_rows) >= 4:
+            table_rows += [[("", "")], *_table(view, ui, state, width, height - len(table_rows) - 1)]
+    return fit(table_rows, width, height, ascii=ui.ascii)
 
 
 def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height: int) -> list[list[Span]]:
@@ -46,21 +46,21 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
     lines: list[list[Span]] = [_title(view, leader, width)]
     if height >= 4:
         bar_head = f" {'lag'.ljust(cells)}" if cells >= 6 else ""
-        next_head, state_head = (f"{'next':>8}", f"{'state':<10}") if width >= NARROW else ("", "")
+        next_head, state_head = (f"{'next':>8}", f"{'state':<10}") if width >= FULL_TABLE_WIDTH_MIN else ("", "")
         lines.append(
             [(f"     {'':3}{'match':>8}{next_head}{'lag':>6}  {'last ack':<10}{state_head}{bar_head} cause", "axis")]
         )
-    room = height - len(lines)
-    focus = next((place for place, peer in enumerate(peers) if peer.node == ui.of(LabState).cursor), 0)
-    shown = window_around(len(peers), focus, room)
+    free_rows = height - len(lines)
+    focus = next((index for index, peer in enumerate(peers) if peer.node == ui.of(LabState).cursor), 0)
+    shown = window_around(len(peers), focus, free_rows)
     worst = max((_lag(leader, peer) or 0 for peer in peers), default=0)
-    scale = max(LAG_SCALE_LEAST, worst)
+    scale = max(LAG_SCALE_MIN, worst)
     states = states_of(view)
     links = faulty_links(view)
-    for place in shown:
-        peer = peers[place]
+    for index in shown:
+        peer = peers[index]
         spans = _follower_spans(view, ui, leader, peer, states.get(peer.node, "starting"))
-        if width >= NARROW:
+        if width >= FULL_TABLE_WIDTH_MIN:
             spans.insert(-2, (f"{peer.next_index:>8}", ""))
             spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
         if cells >= 6:
@@ -72,11 +72,11 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
 
 
 def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
-    holding = 1 + sum(peer.match_index >= leader.commit for peer in leader.progress)
+    holders = 1 + sum(peer.match_index >= leader.commit for peer in leader.progress)
     voters = len(voters_of(view))
     quorum = quorum_size(view)
     has_contact = has_quorum_contact(view, leader)
-    commit_note = f" · commit {leader.commit} on {count(holding, 'node')}"
+    commit_note = f" · commit {leader.commit} on {count(holders, 'node')}"
     group = f" is the leader in term {leader.term}: {count(voters, 'voter')}, quorum {quorum}"
     warning = " · no quorum contact, cannot commit" if not has_contact else ""
     if len(leader.node + group + commit_note + warning) > width:
@@ -84,7 +84,7 @@ def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     spans: list[Span] = [
         (leader.node, "leader" if has_contact else "stale"),
         (group, ""),
-        (commit_note, "" if holding >= quorum else "warn"),
+        (commit_note, "" if holders >= quorum else "warn"),
     ]
     if not has_contact:
         if len(leader.node + group + commit_note + warning) > width:
@@ -102,15 +102,15 @@ def _lag(leader: NodeState, peer: PeerProgress) -> int | None:
 
 def _follower_spans(view: ClusterView, ui: UiState, leader: NodeState, peer: PeerProgress, state: str) -> list[Span]:
     lag = _lag(leader, peer)
-    counts = peer.match_index >= leader.commit
-    picked = peer.node == ui.of(LabState).cursor
-    late = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
+    has_all_committed = peer.match_index >= leader.commit
+    is_selected = peer.node == ui.of(LabState).cursor
+    is_overdue = view.lab is not None and peer.ack_age_us > view.lab.election_min_us
     return [
-        ("▸" if picked else " ", "cursor"),
-        (f"{peer.node:<4}", "title" if picked else ""),
+        ("▸" if is_selected else " ", "cursor"),
+        (f"{peer.node:<4}", "title" if is_selected else ""),
         (shape(state, ui.ascii), state),
-        (" ✓" if counts and not ui.ascii else " y" if counts else "  ", "good"),
+        (" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
         (f"{'?' if lag is None else peer.match_index:>8}", ""),
         (f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),
-        (f"  {duration(peer.ack_age_us):<10}", "bad" if late else ""),
+        (f"  {duration(peer.ack_age_us):<10}", "bad" if is_overdue else ""),
     ]

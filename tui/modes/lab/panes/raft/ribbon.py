@@ -16,8 +16,8 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import SECOND_US, clock, count, duration, fit
 from tui.widgets.log_cells import term_style
 
-WINDOW_LEAST_US = 30 * SECOND_US
-WINDOW_MOST_US = 600 * SECOND_US
+WINDOW_MIN_US = 30 * SECOND_US
+WINDOW_MAX_US = 600 * SECOND_US
 # The timeline reaches back far enough to show this many leader terms.
 TERMS_SHOWN = 6
 
@@ -27,39 +27,39 @@ class Gap(NamedTuple):
 
     Attributes:
         ended_us: When a leader was elected, or 0 if there is still none.
-        before: The term of that leader, or 0.
+        next_term: The term of that leader, or 0.
     """
 
     began_us: Micros
     ended_us: Micros
-    before: int
+    next_term: int
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the timeline, then its axis, a summary and the newest leader terms if they fit."""
     if view.lab is None:
         return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
-    gaps = gaps_of(view)
-    drawn: list[list[Span]] = [_ribbon(view, gaps, width, ascii=ui.ascii)]
+    gaps = find_gaps(view)
+    lines: list[list[Span]] = [_ribbon(view, gaps, width, ascii=ui.ascii)]
     if height >= 3:
-        drawn.append(_axis(view, width))
+        lines.append(_axis(view, width))
     if height >= 4:
-        drawn.append(_summary(view, gaps))
-    room = height - len(drawn)
-    if height >= 3 and room > 0:
-        drawn += [_term_row(view, leader_term, gaps) for leader_term in reversed(view.reigns[-room:])]
-    return fit(drawn, width, height, ascii=ui.ascii)
+        lines.append(_summary(view, gaps))
+    available = height - len(lines)
+    if height >= 3 and available > 0:
+        lines += [_term_row(view, leader_term, gaps) for leader_term in reversed(view.reigns[-available:])]
+    return fit(lines, width, height, ascii=ui.ascii)
 
 
-def gaps_of(view: ClusterView) -> list[Gap]:
+def find_gaps(view: ClusterView) -> list[Gap]:
     """Return the periods without a leader since the lab started, or since the oldest retained term."""
-    zero = view.lab.at_us if view.lab is not None else 0
+    zero_us = view.lab.at_us if view.lab is not None else 0
     leader_terms = view.reigns
     if not leader_terms:
-        return [Gap(zero, 0, 0)]
+        return [Gap(zero_us, 0, 0)]
     # The history is bounded, so the gap before the oldest term is known only if no term was dropped.
-    oldest_known = len(leader_terms) < LEADER_TERMS_MAX and zero < leader_terms[0].began_us
-    gaps = [Gap(zero, leader_terms[0].began_us, leader_terms[0].term)] if oldest_known else []
+    oldest_known = len(leader_terms) < LEADER_TERMS_MAX and zero_us < leader_terms[0].began_us
+    gaps = [Gap(zero_us, leader_terms[0].began_us, leader_terms[0].term)] if oldest_known else []
     gaps += [
         Gap(earlier.ended_us, later.began_us, later.term)
         for earlier, later in pairwise(leader_terms)
@@ -70,12 +70,12 @@ def gaps_of(view: ClusterView) -> list[Gap]:
     return gaps
 
 
-def _time_shown(view: ClusterView) -> Micros:
+def _window_us(view: ClusterView) -> Micros:
     """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
-    zero = view.lab.at_us if view.lab is not None else 0
-    uptime_us = view.now_us - zero
+    zero_us = view.lab.at_us if view.lab is not None else 0
+    uptime_us = view.now_us - zero_us
     since = view.now_us - view.reigns[-min(TERMS_SHOWN, len(view.reigns))].began_us if view.reigns else uptime_us
-    wanted = min(WINDOW_MOST_US, max(WINDOW_LEAST_US, since + 2 * SECOND_US))
+    wanted = min(WINDOW_MAX_US, max(WINDOW_MIN_US, since + 2 * SECOND_US))
     stepped = -(-wanted // (10 * SECOND_US)) * 10 * SECOND_US
     return max(SECOND_US, min(stepped, uptime_us))
 
@@ -87,9 +87,9 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     if ascii:
         tail = "> now"
     cells = max(1, width - len(head) - len(tail))
-    span = _time_shown(view)
+    span = _window_us(view)
     first = view.now_us - span
-    paint: list[tuple[str, str]] = [(" ", "")] * cells
+    cell_spans: list[tuple[str, str]] = [(" ", "")] * cells
 
     def column(at_us: Micros) -> int:
         return min(cells, max(0, (at_us - first) * cells // span))
@@ -100,7 +100,7 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
             _paint_term(
                 view,
                 leader_term,
-                paint,
+                cell_spans,
                 column(leader_term.began_us),
                 column(end) if leader_term.ended_us else cells,
                 ascii=ascii,
@@ -108,23 +108,23 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     for gap in gaps:
         end = gap.ended_us or view.now_us
         if end > first:
-            _paint_gap(gap, end, paint, column(gap.began_us), column(end), ascii=ascii)
+            _paint_gap(gap, end, cell_spans, column(gap.began_us), column(end), ascii=ascii)
     for leader_term in view.reigns:  # draw labels last, so that a gap cannot overwrite their first character
         end = leader_term.ended_us or view.now_us
         if end > first:
-            _write_name(
-                leader_term, paint, column(leader_term.began_us), column(end) if leader_term.ended_us else cells
+            _paint_label(
+                leader_term, cell_spans, column(leader_term.began_us), column(end) if leader_term.ended_us else cells
             )
-    return [(head, "axis"), *_merge_spans(paint), (tail, "axis")]
+    return [(head, "axis"), *_merge_spans(cell_spans), (tail, "axis")]
 
 
 def _paint_term(
-    view: ClusterView, leader_term: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool
+    view: ClusterView, leader_term: LeaderTerm, cell_spans: list[Span], start: int, stop: int, *, ascii: bool
 ) -> None:
     style = term_style(leader_term.term)
     node = view.nodes.get(leader_term.node)
     for cell in range(start, stop):
-        paint[cell] = ("=" if ascii else "━", style)
+        cell_spans[cell] = ("=" if ascii else "━", style)
     if not leader_term.ended_us and node is not None and not is_running(node):
         # The node still has the leader role, but its process is not running.
         share = max(
@@ -135,33 +135,33 @@ def _paint_term(
             ),
         )
         for cell in range(stop - share, stop):
-            paint[cell] = ("-" if ascii else "╍", "paused")
+            cell_spans[cell] = ("-" if ascii else "╍", "paused")
 
 
-def _write_name(leader_term: LeaderTerm, paint: list[Span], start: int, stop: int) -> None:
+def _paint_label(leader_term: LeaderTerm, cell_spans: list[Span], start: int, stop: int) -> None:
     style = term_style(leader_term.term)
     label = f"{leader_term.term} {leader_term.node} "
-    free = [cell for cell in range(start, stop) if paint[cell][1] == style]
+    free = [cell for cell in range(start, stop) if cell_spans[cell][1] == style]
     if len(free) > len(label):
         for cell, letter in zip(free, label, strict=False):
-            paint[cell] = (letter, style)
+            cell_spans[cell] = (letter, style)
 
 
-def _paint_gap(gap: Gap, end_us: Micros, paint: list[Span], start: int, stop: int, *, ascii: bool) -> None:
-    start = min(start, len(paint) - 1)
+def _paint_gap(gap: Gap, end_us: Micros, cell_spans: list[Span], start: int, stop: int, *, ascii: bool) -> None:
+    start = min(start, len(cell_spans) - 1)
     stop = max(stop, start + 1)
     for cell in range(start, stop):
-        paint[cell] = ("%" if ascii else "▒", "bad")
+        cell_spans[cell] = ("%" if ascii else "▒", "bad")
     label = duration(end_us - gap.began_us)
     if stop - start >= len(label) + 2:
         left = start + (stop - start - len(label)) // 2
-        for place, letter in enumerate(label):
-            paint[left + place] = (letter, "bad")
+        for offset, letter in enumerate(label):
+            cell_spans[left + offset] = (letter, "bad")
 
 
-def _merge_spans(paint: list[Span]) -> list[Span]:
+def _merge_spans(cell_spans: list[Span]) -> list[Span]:
     spans: list[Span] = []
-    for text, style in paint:
+    for text, style in cell_spans:
         if spans and spans[-1][1] == style:
             spans[-1] = (spans[-1][0] + text, style)
         else:
@@ -171,32 +171,33 @@ def _merge_spans(paint: list[Span]) -> list[Span]:
 
 def _axis(view: ClusterView, width: int) -> list[Span]:
     assert view.lab is not None, "the lab has started"
-    span = _time_shown(view)
+    span = _window_us(view)
     begin = clock(view.now_us - span, view.lab.at_us)
     end = clock(view.now_us, view.lab.at_us)
     middle = f"last {duration(span)}" if span < view.now_us - view.lab.at_us else "since start"
-    room = max(0, width - 7 - len(begin) - len(end) - 4)
-    return [(f"       {begin}{middle.center(room)[:room]}{end}", "axis")]
+    available = max(0, width - 7 - len(begin) - len(end) - 4)
+    return [(f"       {begin}{middle.center(available)[:available]}{end}", "axis")]
 
 
 def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
     """Summarize the number of leader terms and the time without a leader."""
-    lost = [(gap.ended_us or view.now_us) - gap.began_us for gap in gaps]
+    gap_lengths = [(gap.ended_us or view.now_us) - gap.began_us for gap in gaps]
     leaders = count(len(view.reigns), "leader term")
     if not view.reigns:
-        return [(f"No leader yet, {duration(sum(lost))} after start", "warn")]
-    if not lost:
+        return [(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
+    if not gap_lengths:
         return [(f"{leaders}, never without a leader", "good")]
     totals = (
-        f"{leaders}, {count(len(lost), 'gap')}: {duration(sum(lost))} without a leader, longest {duration(max(lost))}"
+        f"{leaders}, {count(len(gap_lengths), 'gap')}: {duration(sum(gap_lengths))} without a leader, "
+        f"longest {duration(max(gap_lengths))}"
     )
     if gaps[-1].ended_us == 0:
-        return [(f"No leader for {duration(lost[-1])}", "bad"), (f" · {totals}", "dim")]
+        return [(f"No leader for {duration(gap_lengths[-1])}", "bad"), (f" · {totals}", "dim")]
     return [(totals, "dim")]
 
 
 def _term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Gap]) -> list[Span]:
-    before = next((gap for gap in gaps if gap.before == leader_term.term), None)
+    preceding_gap = next((gap for gap in gaps if gap.next_term == leader_term.term), None)
     lasted = duration((leader_term.ended_us or view.now_us) - leader_term.began_us)
     spans: list[Span] = [
         (f"term {leader_term.term:<4}", term_style(leader_term.term)),
@@ -206,9 +207,9 @@ def _term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Gap]) -> li
     node = view.nodes.get(leader_term.node)
     if not leader_term.ended_us and node is not None and not is_running(node):
         spans.append((f", {node.process} for {duration(view.now_us - node.since_us)}", "paused"))
-    if before is not None:
-        gap_length = duration(before.ended_us - before.began_us)
-        first = before.began_us == (view.lab.at_us if view.lab else 0)
+    if preceding_gap is not None:
+        gap_length = duration(preceding_gap.ended_us - preceding_gap.began_us)
+        first = preceding_gap.began_us == (view.lab.at_us if view.lab else 0)
         text, style = (
             (f"first election took {gap_length}", "dim") if first else (f"after {gap_length} without a leader", "warn")
         )

@@ -7,7 +7,7 @@ from cluster.telemetry.view import LOG_LINES_MAX
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tests.tui.row_text import joined_text, lines, style_of
-from tui.modes.lab.copy_text import text_of_lab_row
+from tui.modes.lab.copy_text import format_selected_row
 from tui.modes.lab.panes import log_lines
 from tui.modes.lab.panes.faults import journal
 from tui.state import UiState
@@ -52,7 +52,7 @@ def test_selected_entry_is_centred_and_newer_entries_are_counted() -> None:
         for width, height in ((60, 6), (118, 12)):
             rows = journal.rows(view, ui, width, height)
             marked = joined_text([row for row in rows if any(style.endswith("cursor") for _, style in row)])
-            clock, _, kind, *_ = text_of_lab_row("journal", view, ui).split()
+            clock, _, kind, *_ = format_selected_row("journal", view, ui).split()
             assert marked.startswith(f"▸{clock[:-1]}"), "it has no hundredths"
             assert kind in marked
             assert len(rows) == height

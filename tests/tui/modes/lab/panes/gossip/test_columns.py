@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from tests.tui import sample_raft_gossip as sample
-from tui.modes.lab.connectivity import by_side
+from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.gossip.columns import columns, heading, merge_spans, nodes_by_column
 
 
 def test_columns_shrink_before_they_are_pooled() -> None:
     view = sample.fifty(split=True)
-    nodes = by_side(view, view.nodes)
+    nodes = sorted_by_side(view, view.nodes)
     for room in (300, 160, 110, 60, 51, 50, 30, 12):
         found = columns(view, nodes, room)
         assert found.width <= room
@@ -22,19 +22,21 @@ def test_columns_shrink_before_they_are_pooled() -> None:
 
 def test_no_column_spans_two_sides() -> None:
     view = sample.fifty(split=True)
-    for side in nodes_by_column(columns(view, by_side(view, view.nodes), 20)):
+    for side in nodes_by_column(columns(view, sorted_by_side(view, view.nodes), 20)):
         for place in side:
             assert len({view.nodes[node].side for node in place}) == 1
 
 
 def test_headings_are_as_wide_as_their_columns_and_read_downwards() -> None:
     view = sample.fifty(split=True)
-    found = columns(view, by_side(view, view.nodes), 60)
+    found = columns(view, sorted_by_side(view, view.nodes), 60)
     tens, units = heading(found, 5)
     assert len(tens[1][0]) == len(units[1][0]) == found.width
     place = units[1][0].index("│")
     assert tens[1][0][place + 1] + units[1][0][place + 1] == "31"
-    wide = heading(columns(sample.split_brain(), by_side(sample.split_brain(), sample.split_brain().nodes), 70), 0)
+    wide = heading(
+        columns(sample.split_brain(), sorted_by_side(sample.split_brain(), sample.split_brain().nodes), 70), 0
+    )
     assert wide[0][1][0].split("│")[1].split() == ["n4", "n9", "n10", "n11", "n12"]
 
 

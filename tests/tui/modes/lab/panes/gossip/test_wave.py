@@ -10,24 +10,24 @@ from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
 from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.gossip import wave
-from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
+from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.state import UiState
 
 
 def test_the_model_starts_with_one_and_ends_with_all() -> None:
-    curve = expected(50, 3)
+    curve = expected_spread(50, 3)
     assert curve[0] == 1
     assert all(before < after <= 50 for before, after in itertools.pairwise(curve))
     assert len(curve) - 1 == 3  # as measured for push-pull with fan-out 3
-    assert len(expected(1000, 3)) - 1 in (5, 6)
-    assert expected(1, 3) == (1.0,)
+    assert len(expected_spread(1000, 3)) - 1 in (5, 6)
+    assert expected_spread(1, 3) == (1.0,)
 
 
 @pytest.mark.parametrize(
     ("nodes", "fanout", "rounds"), [(1, 3, 0), (4, 3, 1), (5, 3, 2), (50, 3, 3), (65, 3, 4), (8, 1, 3)]
 )
 def test_push_only_bound_grows_by_one_plus_fanout(nodes: int, fanout: int, rounds: int) -> None:
-    assert floor_rounds(nodes, fanout) == rounds
+    assert min_push_rounds(nodes, fanout) == rounds
 
 
 def test_round_shows_new_and_informed_nodes() -> None:
