@@ -11,6 +11,7 @@ from cluster.telemetry.view import ClusterView
 from tests.tui.builders import running_context, ui_state
 from tests.tui.modes.lab.panes.test_every_pane import pane_of
 from tui.modes.lab.panes.status import status_rows
+from tui.modes.lab.screens.detector import DetectorScreen
 from tui.modes.lab.screens.faults import FaultsScreen
 from tui.modes.lab.screens.gossip import GossipScreen
 from tui.modes.lab.screens.live import LiveScreen
@@ -19,9 +20,9 @@ from tui.state import UiState
 from tui.widgets.replay_bar import chapter_rows, timeline_rows
 
 SIZES = ((80, 24), (120, 36), (200, 50))
-SCREENS = (LiveScreen, RaftScreen, GossipScreen, FaultsScreen)
+SCREENS = (LiveScreen, RaftScreen, GossipScreen, FaultsScreen, DetectorScreen)
 PLAIN = ui_state()
-BARS = ("title", "pulse", "narrator", "inspector")
+BARS = ("title", "pulse", "narrator", "phinarrator", "inspector")
 PANES = sorted({pane.name for screen in SCREENS for pane in screen.PANES} | set(BARS))
 
 

@@ -14,7 +14,7 @@ from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts, visible
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, up
 from tui.app import FaultlineApp
-from tui.modes.lab.controller import node_near
+from tui.modes.lab.controller import find_nearest_node
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.rows import RowPane
@@ -298,4 +298,4 @@ async def test_click_on_a_footer_key_runs_its_action() -> None:
     [("n1 → n12 → n3", 0, "n1"), ("n1 → n12 → n3", 6, "n12"), ("n99 n3", 0, "n3"), ("term 3", 2, ""), ("", 0, "")],
 )
 def test_click_resolves_to_the_nearest_known_node(text: str, column: int, node: str) -> None:
-    assert node_near(text, column, {"n1", "n3", "n12"}) == node
+    assert find_nearest_node(text, column, {"n1", "n3", "n12"}) == node

@@ -51,6 +51,10 @@ QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
     "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as n2"),
     "faults": (plain_text.faults, "the active faults and their numbers"),
+    "phi": (
+        plain_text.describe_phi_chart,
+        "when each failure detector convicts a silent node. To select the nodes, type phi PEER or phi PEER by OBSERVER",
+    ),
     "events": (plain_text.describe_events, "the most recent events"),
 }
 
@@ -214,6 +218,9 @@ class LineClient:
                 print_line(text)
             if not line:
                 self._announcer.mark_announced(self.store.view)
+        elif line.lower().split()[0] == "phi":
+            for text in plain_text.answer_phi_query(self.store.view, line.lower().split()[1:]):
+                print_line(text)
         elif line in self.store.view.nodes:
             print_line(plain_text.plain(plain_text.node(self.store.view, line)))
         else:

@@ -23,6 +23,7 @@ from tui.tools.screenshots.conditions import view_when
 FOLDER = Path(__file__).parent
 STOPS = ("stale-lock-holder", "election-storm")
 RECORDING = str(FOLDER / "drill.flt")
+PHI_RECORDING = str(FOLDER / "phi.flt")
 SIZES = ((80, 24), (120, 36), (200, 50))
 
 
@@ -36,6 +37,7 @@ class Scene(NamedTuple):
         step: The demo step.
         drill: The name of a sample drill state to show instead of the lab.
         debug: Show the debugger on a run in which the leader is partitioned.
+        recording: The path of the lab's recording.
     """
 
     name: str
@@ -49,6 +51,7 @@ class Scene(NamedTuple):
     step: str = "question"
     drill: str = ""
     debug: bool = False
+    recording: str = RECORDING
 
 
 SCENES = (
@@ -62,6 +65,11 @@ SCENES = (
     Scene("gossip-lag", 4.0, ("3", "tab", "tab"), ((80, 24),)),
     Scene("gossip-bands", 4.0, ("3", "tab", "tab", "tab"), ((80, 24),)),
     Scene("faults", 4.0, ("6",)),
+    Scene("phi-pause", 9.0, ("7",), recording=PHI_RECORDING),
+    Scene("phi-tuned", 16.0, ("7", "down", "v"), SIZES[1:2], replay=True, recording=PHI_RECORDING),
+    Scene("phi-tune-prompt", 11.0, ("7", "s", "down"), SIZES[:1], recording=PHI_RECORDING),
+    Scene("phi-ascii", 9.0, ("7",), SIZES[:2], ascii=True, recording=PHI_RECORDING),
+    Scene("phi-old-recording", 4.0, ("7",), SIZES[:1], replay=True),
     Scene("journal", 8.5, ("6", "tab"), ((80, 24),)),
     Scene("inspector", 4.0, ("down", "down", "enter"), ((120, 36),)),
     Scene("wishes", 2.6, ("question_mark", "down"), SIZES[:1]),
@@ -113,8 +121,8 @@ COLOURED = (Scene("raft-cut", 4.0, ("2",)), (120, 36))
 
 
 @cache
-def view_at(at_s: float) -> ClusterView:
-    recording = Recording(RECORDING)
+def view_at(at_s: float, path: str = RECORDING) -> ClusterView:
+    recording = Recording(path)
     opened_us = recording.began_us
     view = view_when(recording.events(0, recording.count), lambda view: view.now_us - opened_us >= at_s * SECOND)
     recording.close()
@@ -144,8 +152,10 @@ async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
         ui = ui_state(demo, screen=scene.screen, slug="stale-lock-holder", ascii=scene.ascii)
         return await capture_dashboard(EMPTY, size, scene.keys, ui, incidents=incidents_at(scene.at_s, scene.sides))
     if not scene.replay:
-        return await capture_dashboard(view_at(scene.at_s), size, scene.keys, UiState(ascii=scene.ascii))
-    playback = Playback.open(RECORDING)
+        return await capture_dashboard(
+            view_at(scene.at_s, scene.recording), size, scene.keys, UiState(ascii=scene.ascii)
+        )
+    playback = Playback.open(scene.recording)
     view = playback.seek(round(scene.at_s * SECOND))
     ui = UiState(mode="REPLAY", observer=True, paused=True)
     return await capture_dashboard(view, size, scene.keys, ui, session=playback)

@@ -14,7 +14,7 @@ from tests.tui.golden.scenes import view_at
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tui.cli import faultline
 from tui.modes.incidents.copy_text import text_of_incident_row
-from tui.modes.lab.copy_text import text_of_lab_row
+from tui.modes.lab.copy_text import format_selected_row
 from tui.state import UiState
 
 RUN = ui_state(screen="run", slug="stale-lock-holder", toggle="fencing")
@@ -23,20 +23,20 @@ RUN = ui_state(screen="run", slug="stale-lock-holder", toggle="fencing")
 def test_copied_event_includes_its_time_and_all_reporting_nodes() -> None:
     view = view_at(4.0)
     ui = chosen(view, -4)
-    line = text_of_lab_row("journal", view, ui)
-    assert line == text_of_lab_row("events", view, ui)
+    line = format_selected_row("journal", view, ui)
+    assert line == format_selected_row("events", view, ui)
     assert line.startswith("00:0")
     assert "…" not in line
 
 
 def test_fault_is_copied_as_a_command() -> None:
-    text = text_of_lab_row("faultlist", view_at(4.0), UiState())
+    text = format_selected_row("faultlist", view_at(4.0), UiState())
     assert parse(text).canonical() == text
 
 
 def test_filter_without_matches_copies_nothing() -> None:
-    assert text_of_lab_row("events", view_at(4.0), UiState(filter="zzz")) == ""
-    assert text_of_lab_row("journal", view_at(4.0), UiState(filter="zzz")) == ""
+    assert format_selected_row("events", view_at(4.0), UiState(filter="zzz")) == ""
+    assert format_selected_row("journal", view_at(4.0), UiState(filter="zzz")) == ""
 
 
 @pytest.mark.parametrize("side", ["broken", "canonical"])

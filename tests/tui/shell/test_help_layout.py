@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from tests.tui.builders import MODES
 from tests.tui.row_text import joined_text, line_with, lines
-from tui.modes.lab.panes.faults.fault_list import KINDS
-from tui.modes.lab.panes.gossip.wave import CELLS
+from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
+from tui.modes.lab.panes.gossip.wave import CELL_GLYPHS
 from tui.shell import help_layout as help_pane
 from tui.shell.help_entries import help_entries
 from tui.state import Row, UiState
@@ -58,7 +58,7 @@ def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None
 
 
 @pytest.mark.parametrize(
-    ("screen", "table"), [("gossip", CELLS), ("faults", KINDS), ("live", SHAPES), ("raft", SHAPES)]
+    ("screen", "table"), [("gossip", CELL_GLYPHS), ("faults", FAULT_GLYPHS), ("live", SHAPES), ("raft", SHAPES)]
 )
 def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str, tuple[str, str, str]]) -> None:
     for ascii in (False, True):

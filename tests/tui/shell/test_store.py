@@ -5,7 +5,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.roster import build_roster
 from tests.tui.builders import running_context, ui_state
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, split_brain
-from tui.modes.lab.reducer import CursorMoved, undo_text
+from tui.modes.lab.reducer import CursorMoved, describe_undo
 from tui.modes.lab.state import LabState
 from tui.shell.store import UNANSWERED_COMMANDS_MAX, Store
 
@@ -89,7 +89,7 @@ def test_undo_names_the_newest_fault_of_this_client() -> None:
 def test_undo_reports_what_it_cannot_restore() -> None:
     known = store()
     known.feed((fault(1, "me", "crash n1", "crash"),))
-    assert "in-memory state is lost" in undo_text(known.view, "me").text
+    assert "in-memory state is lost" in describe_undo(known.view, "me").text
 
 
 def test_cursor_and_marks_are_on_nodes_that_exist() -> None:

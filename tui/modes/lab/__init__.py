@@ -1,1 +1,1 @@
-"""The lab mode: a live or replayed cluster on the Live, Raft, Gossip and Faults screens."""
+"""The lab mode: a live or replayed cluster on the Live, Raft, Gossip, Faults and Phi screens."""

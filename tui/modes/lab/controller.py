@@ -18,11 +18,12 @@ from msgspec.structs import replace
 from cluster.commands import BY_NAME, Command, Roster, complete, consequence, display_command, parse, verb_at
 from cluster.commands.model import Wipe
 from cluster.core.errors import UsageError
-from cluster.core.types import NodeId
+from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.roster import build_roster
+from tui.modes.lab import tuning_prompt
 from tui.modes.lab.keys import MENUS, find_choice
 from tui.modes.lab.panes.fault_preview import partition_command, preview, targets
 from tui.modes.lab.panes.live.nodes import order
@@ -37,7 +38,7 @@ from tui.modes.lab.reducer import (
     describe_undo,
     drop_missing_nodes,
 )
-from tui.modes.lab.state import LabState
+from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.modes.lab.summary import lab_status, quit_sentence
 from tui.shell import reducer as r
 from tui.shell.action import SAFE, TAB_GROUP, Action
@@ -71,10 +72,12 @@ class LabController(Controller):
             explained=self._explain_command,
             give=self.ask,
         )
+        self._tuning_prompt = tuning_prompt.TuningPrompt(store, self.ask, self._command_line.open)
         self.prompts = {
             ":": self._command_line.answer,
             "cut": self._handle_partition_key,
             "pause": self._pause_prompt.answer,
+            tuning_prompt.VERB: self._tuning_prompt.answer,
             **dict.fromkeys(MENUS, self._handle_menu_key),
         }
         self._display_actions: dict[str, Callable[[], None]] = {
@@ -85,6 +88,10 @@ class LabController(Controller):
             "layout": lambda: store.act(OptionCycled("layout")),
             "older-rumour": lambda: store.act(RumourChosen(1, len(store.view.rumours))),
             "newer-rumour": lambda: store.act(RumourChosen(-1, len(store.view.rumours))),
+            "next-observer": lambda: self._move_chart_pair(observer_by=1),
+            "previous-observer": lambda: self._move_chart_pair(observer_by=-1),
+            "auto-pair": lambda: store.act(r.StateChanged(replace(self._state, observer_node=""))),
+            "chart-span": self._cycle_chart_span,
             "look-command": self._command_line.open,
         }
         is_replay = hasattr(context.session, "seek")
@@ -149,6 +156,8 @@ class LabController(Controller):
                 self.ask(f"heal {self._selected_fault()}")
             case "command":
                 self._command_line.open()
+            case "tune" if view.tuning is not None:
+                self._tuning_prompt.open(view.tuning)
             case "arm":
                 self._toggle_armed()
             case "workload":
@@ -164,9 +173,11 @@ class LabController(Controller):
         self._dashboard.say("armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm")
 
     def move(self, by: int) -> None:
-        """Move the selection in the focused list: nodes, faults or log lines."""
+        """Move the selection in the focused list: nodes, faults, log lines or the peers of the φ chart."""
         fault_ids = self._faults_in_order()
-        if self._dashboard.pane() in LOG_PANES:
+        if self._store.ui.screen == "detector":
+            self._move_chart_pair(peer_by=by)
+        elif self._dashboard.pane() in LOG_PANES:
             self._move_line_selection(by)
         elif fault_ids:
             index = fault_ids.index(self._selected_fault()) + by
@@ -175,6 +186,26 @@ class LabController(Controller):
             )
         else:
             self._store.act(CursorMoved(by, self._nodes_in_order()))
+
+    def _move_chart_pair(self, *, observer_by: int = 0, peer_by: int = 0) -> None:
+        """Select a neighbour of the φ chart's observer or peer. The chart then stops selecting the pair itself."""
+        from tui.modes.lab.panes.detector.pair import selected_pair  # not needed for the first frame
+
+        pair = selected_pair(self._store.view, self._store.ui)
+        if pair is None:
+            return
+        nodes = sorted_by_number(self._store.view.nodes)
+        peer = nodes[min(max(0, nodes.index(pair.peer) + peer_by), len(nodes) - 1)]
+        # Keep the selected observer while the peer passes over it. `selected_pair` substitutes another one meanwhile.
+        observer = self._state.observer_node or pair.observer
+        if observer_by:
+            others = [node for node in nodes if node != peer]
+            observer = others[(others.index(pair.observer) + observer_by) % len(others)]
+        self._store.act(r.StateChanged(replace(self._state, cursor=peer, observer_node=observer)))
+
+    def _cycle_chart_span(self) -> None:
+        index = (self._state.chart_span + 1) % len(CHART_SPANS_S)
+        self._store.act(r.StateChanged(replace(self._state, chart_span=index)))
 
     def scroll(self, lines: int) -> None:
         """Scroll back by `lines` (forward if negative). Screens with no other scrollable pane scroll the log."""
@@ -212,12 +243,17 @@ class LabController(Controller):
     def click(self, click: Click) -> None:
         """Select the node nearest to the click, and inspect it after a double click."""
         if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
+            if click.pane == "peers":
+                self._move_chart_pair()  # keep the observer, and let the cursor select the peer
             self._store.act(r.StateChanged(replace(self._state, cursor=node)))
             if click.times == 2:
                 self._inspect()
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         view = self._store.view
+        if ui.prompt is not None and ui.prompt.verb == tuning_prompt.VERB and view.tuning is not None:
+            prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
+            ui = ui if prompt == ui.prompt else replace(ui, prompt=prompt)
         return drop_missing_nodes(ui, view).changed(LabState, undo=describe_undo(view, self._store.seat))
 
     # ---- text for the shell -----------------------------------------------------------------------------------------

@@ -13,6 +13,8 @@ from tui.state import UiState
 TOPICS = {"recording": "Replay", "break": "Inject faults", "repair": "Recover", "steer": "Control the lab"}
 # The "cluster" scope has the keys that need no selected node, which the timeline tab also offers.
 SCOPES = SHELL_SCOPES | {"lab", "cluster"}
+# The "detector" scope has the keys that exist only on the Phi screen.
+DETECTOR_SCOPES = SCOPES | {"detector"}
 
 # Action name -> priority, for each group of the key row. Lower numbers are kept first in a narrow row.
 _FOOTER_GROUPS = (
@@ -28,9 +30,16 @@ _FOOTER_GROUPS = (
         "transfer": 9,
         "rumour": 9,
     },
-    {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4},
+    {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4, "tune": 9},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
-    {"mark": 6, "inspect": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
+    {"mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
+)
+_DETECTOR_FOOTER_GROUPS = (
+    {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
+    {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
+    {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
+    {"next-observer": 6, "chart-span": 3},
+    {"command": 8, **GENERAL_KEYS},
 )
 
 # In a command template (`text`), {T} stands for the target nodes.
@@ -163,7 +172,7 @@ ACTIONS = (
         label="Undo",
         text="undo",
         who="operator",
-        about="Undo your most recent active fault.",
+        about="Undo your most recent active fault or tuning.",
         keywords="undo the last fault",
     ),
     Action(
@@ -223,6 +232,18 @@ ACTIONS = (
         who="operator",
         about="Start a rumor at one node. Screen 3 shows how gossip spreads it.",
         keywords="watch gossip spread a rumor",
+    ),
+    Action(
+        name="tune",
+        scope="lab",
+        keys=("s",),
+        shown="s",
+        group="steer",
+        label="Tune",
+        text="tune",
+        who="operator",
+        about="Change the failure detector, threshold, acceptable pause, timeout, gossip fanout or gossip interval.",
+        keywords="settings: reduce false suspicions",
     ),
     Action(
         name="freeze",
@@ -351,6 +372,45 @@ ACTIONS = (
         order=1,
     ),
     Action(
+        name="next-observer",
+        scope="detector",
+        keys=("greater_than_sign",),
+        spare=("right",),
+        shown="< >",
+        group="target",
+        label="Observer",
+        about="Chart the previous (<) or next (>) observer. ↑ and ↓ select the peer.",
+    ),
+    Action(
+        name="previous-observer",
+        scope="detector",
+        keys=("less_than_sign",),
+        spare=("left",),
+        shown="<",
+        group="target",
+        label="Previous observer",
+        about="Chart the previous observer.",
+    ),
+    Action(
+        name="auto-pair",
+        scope="detector",
+        keys=("a",),
+        shown="a",
+        group="target",
+        label="Auto",
+        about="Let the chart select the observer and peer: it follows the newest outage or false suspicion.",
+    ),
+    Action(
+        name="chart-span",
+        scope="detector",
+        keys=("v",),
+        shown="v",
+        group="look",
+        label="Time span",
+        about="Show the last 4, 8, 16 or 30 seconds on the chart.",
+        keywords="zoom the time axis",
+    ),
+    Action(
         name="live",
         scope="tabs",
         keys=("1",),
@@ -392,6 +452,17 @@ ACTIONS = (
         about="Active faults, past faults and the journal.",
         keywords="see active faults and their history",
         order=6,
+    ),
+    Action(
+        name="detector",
+        scope="tabs",
+        keys=("7",),
+        shown="7",
+        group="screens",
+        label="Phi",
+        about="A chart of φ over time for one observer and peer, and when each failure detector convicts.",
+        keywords="phi chart: compare phi accrual with a fixed timeout; heartbeats",
+        order=7,
     ),
     Action(
         name="command",
@@ -589,4 +660,5 @@ def find_choice(menu: str, key: str) -> Choice | None:
 def footer(ui: UiState) -> Footer:
     # A recording accepts no commands.
     hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
-    return Footer(_FOOTER_GROUPS, hidden, always_separated=True)
+    groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
+    return Footer(groups, hidden, {"detector": ("Phi chart",)}, always_separated=True)

@@ -102,6 +102,21 @@ LEGENDS: dict[str, Legend] = {
         _NODES_HEADING: _NODE_SYMBOLS,
         "Cluster": _CLUSTER_SYMBOLS,
     },
+    "detector": {
+        "Phi chart": [
+            Symbol("━", "detector.akka", "φ of the deciding detector, and of the others during a long silence", "#"),
+            Symbol("╍", "text", "threshold. The fixed timeout is scaled to reach it on expiry."),
+            Symbol("•", "text", "heartbeat arrival", "*"),
+            Symbol("~", "text", "mean interval between heartbeats"),
+            Symbol("┄", "text", "the detector tolerates the silence"),
+            Symbol("█", "text", "the detector convicts the peer"),
+            Symbol("▸", "text", "deciding detector"),
+            Symbol("limit", "text", "silence after which the detector convicts"),
+            Symbol("╱╱", "nodata", "no data: the observer was paused or down", "//"),
+        ],
+        _NODES_HEADING: _NODE_SYMBOLS,
+        "Cluster": _CLUSTER_SYMBOLS,
+    },
     "faults": {
         "Faults": [
             *symbols_from_table(FAULT_GLYPHS, _FAULT_MEANINGS),

@@ -1,4 +1,4 @@
-"""The declaration of the lab mode."""
+"""`LabMode`: registers the screens, panes, keys and legends of a live or replayed cluster with the shell."""
 
 from __future__ import annotations
 
@@ -22,12 +22,16 @@ class LabMode(Mode["LabController"]):
         "live": "tui.modes.lab.screens.live:LiveScreen",
         "raft": "tui.modes.lab.screens.raft:RaftScreen",
         "gossip": "tui.modes.lab.screens.gossip:GossipScreen",
+        "detector": "tui.modes.lab.screens.detector:DetectorScreen",
         "faults": "tui.modes.lab.screens.faults:FaultsScreen",
     }
     overlays = {"inspect": "tui.modes.lab.screens.inspector:InspectorScreen"}
-    curves = frozenset({"metrics", "ribbon"})
+    curves = frozenset({"metrics", "ribbon", "phichart"})
     matrices = frozenset({"phi", "lag", "beliefs", "bands"})
     panes = {
+        "phichart": "tui.modes.lab.panes.detector.chart",
+        "phinarrator": "tui.modes.lab.panes.detector.description",
+        "peers": "tui.modes.lab.panes.detector.peers",
         "events": "tui.modes.lab.panes.events",
         "faultlist": "tui.modes.lab.panes.faults.fault_list",
         "journal": "tui.modes.lab.panes.faults.journal",
@@ -59,7 +63,7 @@ class LabMode(Mode["LabController"]):
         return LabController(context)
 
     def scopes(self, ui: UiState) -> frozenset[str]:
-        return keys.SCOPES
+        return keys.DETECTOR_SCOPES if ui.screen == "detector" else keys.SCOPES
 
     def footer(self, ui: UiState) -> Footer:
         return keys.footer(ui)

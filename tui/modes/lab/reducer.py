@@ -5,6 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.commands import BY_NAME, display_command
+from cluster.commands.model import Tune
 from cluster.core.types import sorted_by_number
 from cluster.telemetry.view import ClusterView, FaultView
 from tui.modes.lab.state import LabState
@@ -91,8 +92,11 @@ def newest_own_fault(view: ClusterView, client_name: str) -> FaultView | None:
 
 
 def describe_undo(view: ClusterView, client_name: str) -> StatusText:
-    """Describe the fault that `u` would undo; the short form omits the effect of undoing it."""
+    """Describe the fault or tuning that `u` would undo; the short form omits the effect of undoing it."""
     newest = newest_own_fault(view, client_name)
+    tuning = view.undoable_tuning(client_name)
+    if tuning is not None and (newest is None or tuning.at_us >= newest.fault.at_us):
+        return StatusText(Tune(tuning.changes).canonical())
     if newest is None:
         return StatusText()
     verb = BY_NAME.get(newest.fault.kind)

@@ -5,6 +5,9 @@ from __future__ import annotations
 from cluster.core.types import NodeId
 from tui.state import ModeState, StatusText
 
+# The periods that the φ chart can show, in seconds. The first is the default.
+CHART_SPANS_S = (8, 16, 30, 4)
+
 
 class LabState(ModeState, frozen=True):
     """The selection and display options on the lab screens.
@@ -18,6 +21,8 @@ class LabState(ModeState, frozen=True):
             that start then.
         rumour: The index of the selected rumour, newest first.
         fault: The id of the selected fault, or 0 for the newest.
+        observer_node: The observer on the φ chart, whose peer is then `cursor`. With "", the chart selects both.
+        chart_span: The index in `CHART_SPANS_S` of the period that the φ chart shows.
         recording: Whether the lab is being recorded.
         undo: A description of what `u` would undo.
     """
@@ -29,5 +34,7 @@ class LabState(ModeState, frozen=True):
     line: tuple[int, int] = (0, 0)
     rumour: int = 0
     fault: int = 0
+    observer_node: NodeId = ""
+    chart_span: int = 0
     recording: bool = False
     undo: StatusText = StatusText()

@@ -21,6 +21,21 @@ class Canvas:
                 if 0 <= x + offset < self.width:
                     self._cells[y][x + offset] = (character, style)
 
+    def is_blank(self, x: int, y: int, length: int) -> bool:
+        """Return whether nothing has been drawn in `length` cells from (x, y)."""
+        return not any(x + offset in self._cells[y] for offset in range(length))
+
+    def style_at(self, x: int, y: int) -> str | None:
+        """Return the style of a cell, or None if nothing has been drawn in it."""
+        return self._cells[y][x][1] if x in self._cells[y] else None
+
+    def shade(self, x: int, y: int, length: int, style: str) -> None:
+        """Layer `style` over `length` cells from (x, y), including empty ones."""
+        cells = self._cells[y]
+        for column in range(max(0, x), min(self.width, x + length)):
+            character, old_style = cells.get(column, (" ", ""))
+            cells[column] = (character, f"{old_style}+{style}" if old_style else style)
+
     def line(self, start: Place, end: Place, character: str, style: str) -> None:
         """Draw a dotted line between two points, leaving a gap at both ends."""
         steps = max(abs(end[0] - start[0]), abs(end[1] - start[1]))

@@ -12,7 +12,8 @@ from __future__ import annotations
 
 from tui.widgets.drawing.node_glyphs import SHAPES
 
-# The purpose of each style. Computed families: side.a … side.d, term.0 … term.5, phi.0 … phi.9, phi.<upper>/<lower>.
+# The purpose of each style. Computed families: side.a … side.d, term.0 … term.5, phi.0 … phi.9, phi.<upper>/<lower>,
+# and detector.<name>.
 STYLES: dict[str, str] = {
     **dict.fromkeys(SHAPES, "the state of a node"),
     "": "plain text",
@@ -30,6 +31,8 @@ STYLES: dict[str, str] = {
     "warn": "a warning",
     "bad": "an actual or imminent violation",
     "cut": "a partition boundary",
+    "inverse": "text inside a filled bar, layered over the bar's style",
+    "shaded": "the background of a highlighted period in a chart",
     "badge": "a status badge",
     "badge.warn": "a warning badge",
     "badge.bad": "an error badge",

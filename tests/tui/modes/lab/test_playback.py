@@ -44,7 +44,7 @@ def test_n_and_capital_n_go_from_chapter_to_chapter_and_to_the_ends() -> None:
     seen = []
     for key in ("n", "n", "N", "N"):
         bench.press(key)
-        seen.append((playback.index, len(bench.store.view.faults)))
+        seen.append((playback.place, len(bench.store.view.faults)))
     assert seen == [(8, 1), (9, 1), (8, 1), (1, 0)]
     assert bench.store.ui.paused, "one reads what a chapter says"
 
@@ -83,7 +83,7 @@ def test_playback_pauses_at_end() -> None:
     bench.press("space")
     bench.lab.playback.pause_at_end()
     assert playback.playing
-    playback.index = 6
+    playback.place = 6
     bench.lab.playback.pause_at_end()
     assert not playback.playing
     assert bench.store.ui.paused

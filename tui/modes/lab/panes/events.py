@@ -32,6 +32,7 @@ KIND_STYLES = {
     "SNAP": "dim",
     "LIGHT": "bad",
     "COUNT": "good",
+    "TUNE": "accent",
     "RUMOUR": "accent",
     "REFUSED": "bad",
     "MISSED": "bad",

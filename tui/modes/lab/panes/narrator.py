@@ -9,6 +9,8 @@ from collections.abc import Callable, Container, Hashable
 from typing import NamedTuple
 
 from cluster.commands import display_command
+from cluster.commands.tuning import Tuning
+from cluster.core.detect.phi import DETECTORS
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import NodeState
@@ -72,6 +74,29 @@ EFFECT_OF_FAULT = {
     "disk": "a node acknowledges only durable writes, so it responds late or not at all",
 }
 
+TUNING_SHOWN_FOR_US = 5_000_000
+# The detectors that use a setting, for the settings that not all of them depend on.
+DETECTORS_BY_SETTING = {
+    "threshold": ("akka", "normal", "cassandra"),
+    "acceptable-pause": ("akka", "normal"),
+    "timeout": ("timeout",),
+}
+# The effects of raising and of lowering a setting. The settings that are not listed change the detector's tolerance.
+EFFECT_OF_TUNING = {
+    "fanout": (
+        "Gossip spreads faster and sends more messages.",
+        "Gossip spreads more slowly and sends fewer messages.",
+    ),
+    "interval": (
+        "Nodes gossip less often, so updates spread more slowly.",
+        "Nodes gossip more often, so updates spread faster.",
+    ),
+}
+EFFECT_OF_TOLERANCE = (
+    "False suspicions become less likely, and failures are detected later.",
+    "Failures are detected sooner, and false suspicions become more likely.",
+)
+
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the sentence and its hint. In presentation mode, add any recent leader change."""
@@ -97,6 +122,11 @@ def sentence_and_hint(view: ClusterView) -> tuple[Sentence, Hint | None]:
     """Return the first matching rule's sentence and hint."""
     rule, result = _first_matching_rule(view)
     return result, HINTS.get(rule)
+
+
+def has_priority(view: ClusterView) -> bool:
+    """Return whether the sentence must be shown even on a screen that has its own narration."""
+    return any(rule(view) for rule in (_check_violated, _lab_ended, _recently_tuned))
 
 
 def situation(view: ClusterView) -> Hashable:
@@ -306,6 +336,29 @@ def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
     return f" ({exit.signal or 'not started'})"
 
 
+def _recently_tuned(view: ClusterView) -> Sentence | None:
+    """Report a change of the gossip or failure detector settings, and its effect, for a few seconds."""
+    if len(view.tunings) < 2 or view.now_us - view.tunings[-1].since_us >= TUNING_SHOWN_FOR_US:
+        return None
+    before = view.tunings[-2].tuning
+    after = view.tunings[-1].tuning
+    fields = before.changed_fields(after)
+    if not fields:
+        return None
+    action = "Tuned" if view.tunings[-1].cause == "tune" else "Tuning reverted"
+    effect = f" {_effect_of_tuning(fields[0], before, after)}" if len(fields) == 1 else ""
+    return f"{action}: {before.describe_change(after)}.{effect}", "accent"
+
+
+def _effect_of_tuning(field: str, before: Tuning, after: Tuning) -> str:
+    if field == "detector":
+        return f"The {after.detector} detector now decides which nodes are suspected."
+    if after.detector not in DETECTORS_BY_SETTING.get(field, DETECTORS):
+        return f"The deciding detector, {after.detector}, does not use this setting."
+    if_raised, if_lowered = EFFECT_OF_TUNING.get(field, EFFECT_OF_TOLERANCE)
+    return if_raised if float(after.value(field)) > float(before.value(field)) else if_lowered
+
+
 def _active_fault(view: ClusterView) -> Sentence | None:
     if not view.faults:
         return None
@@ -365,6 +418,7 @@ RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
     _no_write_commits,
     _stale_leader,
     _leader_impaired,
+    _recently_tuned,
     _network_partitioned,
     _nodes_paused,
     _nodes_down,

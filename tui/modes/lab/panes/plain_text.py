@@ -18,6 +18,8 @@ from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import is_partitioned, remaining_us, side_letter
 from tui.modes.lab.panes import why
 from tui.modes.lab.panes.causes import disk_cause, process_cause
+from tui.modes.lab.panes.detector.description import describe_chart
+from tui.modes.lab.panes.detector.pair import NodePair, default_observer, notable_pair
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import sentence_and_hint
 from tui.widgets.drawing.node_glyphs import state_name, states_of
@@ -137,6 +139,28 @@ def node(view: ClusterView, name: NodeId) -> str:
     details += [f"suspects {listed(suspects)}"] if suspects else []
     disk = disk_cause(view, name)
     return f"{listed([f'{name} {role_text}{side}{voter_note}', *details])}.{f' Its {disk}.' if disk else ''}"
+
+
+def describe_phi_chart(view: ClusterView, observer: NodeId = "", peer: NodeId = "") -> list[str]:
+    """Describe the φ chart. Without a `peer`, describe the newest outage or false suspicion, as the chart does."""
+    if len(view.nodes) < 2:
+        return ["Failure detection needs at least two nodes."]
+    pair = None if peer else notable_pair(view)
+    if pair is None:
+        peer = peer or next(iter(view.nodes))
+        pair = NodePair(observer or default_observer(view, peer), peer)
+    return [plain(line) for line in describe_chart(view, pair)]
+
+
+def answer_phi_query(view: ClusterView, arguments: list[str]) -> list[str]:
+    """Answer `phi`, `phi PEER` or `phi PEER by OBSERVER`, given the words after `phi`."""
+    names = [word for word in arguments if word != "by"]
+    if unknown := [name for name in names if name not in view.nodes]:
+        return [f"Error: unknown node {unknown[0][:30]!r}. Choose from {', '.join(view.nodes)}."]
+    if len(names) > 2 or len(set(names)) < len(names):
+        return ["Error: expected one peer and a different observer, as in phi n3 by n1."]
+    peer, observer = (*names, "", "")[:2]
+    return describe_phi_chart(view, observer, peer)
 
 
 def faults(view: ClusterView) -> list[str]:

@@ -1,4 +1,4 @@
-"""Invariants of the Raft, Gossip and Faults panes, for all views and sizes."""
+"""Invariants of the Raft, Gossip, Faults and Phi panes, for all views and sizes."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from rich.cells import cell_len
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
+from tests.tui.golden.scenes import PHI_RECORDING, view_at
 from tests.tui.row_text import joined_text
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
@@ -28,6 +29,7 @@ VIEWS = {
     "full wave": sample.full_wave(),
     "closed": replace(sample.healthy(), closed="the operator left"),
     "frozen": replace(sample.split_brain(), frozen=True),
+    "pause with heartbeat data": view_at(9.0, PHI_RECORDING),
     "mended": sample.healed_faults(),
 }
 PANES = (
@@ -43,6 +45,8 @@ PANES = (
     "faultlist",
     "journal",
     "inspector",
+    "phichart",
+    "peers",
 )
 SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
 UIS = {

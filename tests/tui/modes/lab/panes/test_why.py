@@ -179,7 +179,7 @@ def test_rejections_are_grouped_newest_first() -> None:
 
 def test_old_rejections_are_omitted() -> None:
     view = sample.healthy()
-    refused = sample.e.VoteGiven("n2", view.now_us - why.REFUSAL_AGE_MAX_US - 1, "n1", 9, True, False, "n3 leads")
+    refused = sample.e.VoteGiven("n2", view.now_us - why.REJECTION_AGE_MAX_US - 1, "n1", 9, True, False, "n3 leads")
     assert told(fold(view, refused)).startswith("No problems")
 
 

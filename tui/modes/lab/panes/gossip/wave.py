@@ -49,6 +49,7 @@ class Wave(NamedTuple):
 
     Attributes:
         interval_us: The gossip interval, which is the length of a round.
+        fanout: The gossip fanout. Both settings are those in force when the rumor started.
         learned: Maps each informed node to the round in which it received the rumor, and the sender.
         cut_since_us: When the oldest active partition began, or a future time if there is none.
         last_round: The round in which the last node was reached, or the current round while the rumor is spreading.
@@ -56,6 +57,7 @@ class Wave(NamedTuple):
 
     rumour: Rumour
     interval_us: Micros
+    fanout: int
     learned: dict[NodeId, tuple[int, NodeId]]
     partitioned_since_us: Micros
     last_round: int
@@ -97,7 +99,9 @@ def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
 def build_wave(view: ClusterView, rumour: Rumour) -> Wave:
     """Group the nodes that received a rumor by gossip round."""
     assert view.lab is not None, "the lab has started"
-    interval = max(1, view.lab.gossip_interval_us)
+    tuning = view.tuning_at(rumour.began_us)
+    interval = max(1, view.lab.gossip_interval_us if tuning is None else tuning.interval_us)
+    fanout = view.lab.fanout if tuning is None else tuning.fanout
     learned: dict[NodeId, tuple[int, NodeId]] = {}
     for report in rumour.learned:
         late = report.at_us - rumour.began_us
@@ -108,7 +112,7 @@ def build_wave(view: ClusterView, rumour: Rumour) -> Wave:
     newest = max((number for number, _ in learned.values()), default=0)
     current_round = max(0, (view.now_us - rumour.began_us) // interval)
     last = newest if len(learned) >= len(view.nodes) else max(newest, current_round)
-    return Wave(rumour, interval, learned, min(began, default=view.now_us + 1), last)
+    return Wave(rumour, interval, fanout, learned, min(began, default=view.now_us + 1), last)
 
 
 def _rounds_to_draw(wave: Wave, max_rows: int) -> list[int]:
@@ -182,10 +186,10 @@ def _bar_with_expectation(
     view: ClusterView, ui: UiState, wave: Wave, number: int, informed: int, max_cells: int
 ) -> list[Span]:
     """Draw a bar of informed nodes with a mark at the expected count, followed by the senders."""
-    if max_cells < 8 or view.lab is None:
+    if max_cells < 8:
         return []
     nodes = len(view.nodes)
-    curve = expected_spread(nodes, view.lab.fanout)
+    curve = expected_spread(nodes, wave.fanout)
     expected_count = curve[min(number, len(curve) - 1)]
     cells = min(20, max_cells - 2)
     text = bar(informed / nodes, cells, ascii=ui.ascii)
@@ -213,10 +217,9 @@ def _describe_transfers(wave: Wave, number: int, max_cells: int) -> str:
 
 
 def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
-    assert view.lab is not None, "the lab has started"
     nodes = len(view.nodes)
     informed = len(wave.learned)
-    fanout = view.lab.fanout
+    fanout = wave.fanout
     rounds = len(expected_spread(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"
     if width >= PUSH_ONLY_WIDTH_MIN:

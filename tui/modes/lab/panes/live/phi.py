@@ -243,6 +243,7 @@ def _legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row
     notes: tuple[Row, ...] = (
         ((f" threshold {threshold:g}" if numeric else f" {above}{threshold:g} suspected", "dim"),),
         ((f" ({detector})", "dim"),),
+        (("  7", "key"), (" chart", "dim")),
         (("  ", ""), (hatch, "nodata"), (" no data", "dim")),
     )
     for note in notes:

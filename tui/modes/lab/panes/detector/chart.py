@@ -1,0 +1,294 @@
+"""The PHI CHART pane: how one observer's failure detectors react to one peer's heartbeats.
+
+From top to bottom, on one time axis: the φ curves (see `plot`), the heartbeat arrivals, the peer's actual state, and a
+lane for each detector that is filled while that detector convicts the peer. The legend and the settings follow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from cluster.commands.tuning import Tuning
+from cluster.core.detect.phi import DETECTORS
+from cluster.core.types import MS, SECOND, Micros
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT, PeerSample
+from cluster.telemetry.outages import Outage
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, explain_missing_data, is_long
+from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
+from tui.modes.lab.panes.detector.plot import Plot, TimeAxis, compute_columns
+from tui.modes.lab.panes.detector.silences import PairHistory, build_history
+from tui.modes.lab.panes.pulse import phi_text
+from tui.modes.lab.state import CHART_SPANS_S, LabState
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.canvas import Canvas
+from tui.widgets.drawing.spans import duration, fit, width_of, wrapped
+
+LABEL_CELLS = 12  # left of the time axis
+VALUE_CELLS = 11  # right of it
+COLUMNS_MIN = 20
+PLOT_ROWS_MIN = 3
+# The heading, the heartbeats, the peer's state, the four detectors and the time axis.
+FIXED_ROWS = 8
+# Minimum heights for the settings, for the legend, for captions above the bars, and for bars of two rows.
+SETTINGS_HEIGHT_MIN = 13
+LEGEND_HEIGHT_MIN = 16
+CAPTIONS_HEIGHT_MIN = 26
+THICK_BARS_HEIGHT_MIN = 38
+TICK_STEPS_US = (SECOND // 2, SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND, 20 * SECOND)
+TICK_CELLS_MIN = 9
+
+
+class _Layout(NamedTuple):
+    """The first row of each part.
+
+    Attributes:
+        has_captions: Whether each detector's lane has a row of text above its bars, and the time axis one below it.
+        bar_rows: The height of the bars in the detectors' lanes.
+    """
+
+    plot: int
+    heartbeats: int
+    state: int
+    lanes: int
+    time_axis: int
+    has_captions: bool
+    bar_rows: int
+
+    def bar_row(self, lane: int) -> int:
+        """Return the first row of the bars in a lane, counting lanes from 0."""
+        return self.lanes + lane * (self.has_captions + self.bar_rows) + self.has_captions
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the chart of the selected pair, or the reason why there is none."""
+    pair = selected_pair(view, ui)
+    if pair is None:
+        return _notice("The chart needs at least two nodes: an observer and a peer.", ui, width, height)
+    if width < LABEL_CELLS + COLUMNS_MIN + VALUE_CELLS or height < FIXED_ROWS + PLOT_ROWS_MIN - 1:
+        return _notice("The chart does not fit. Enlarge the terminal.", ui, width, height)
+    now_us = lab_us(view, view.now_us)
+    axis = time_axis(now_us, CHART_SPANS_S[ui.of(LabState).chart_span] * SECOND, width)
+    history = build_history(view, pair, axis.start_us)
+    if not history.samples:
+        return _notice(explain_missing_data(view, pair), ui, width, height)
+    sample = history.samples[-1]
+    footer = [_legend(ui, pair, width)] if height >= LEGEND_HEIGHT_MIN else []
+    footer += [_settings(ui, sample.tuning, width)] if height >= SETTINGS_HEIGHT_MIN else []
+    layout = _lay_out(height, len(footer))
+    canvas = Canvas(width, height - len(footer))
+    columns = compute_columns(history, axis)
+    plot = Plot(canvas, axis, layout.plot, layout.heartbeats - layout.plot, columns, sample.tuning.threshold)
+    plot.draw(sample.tuning.detector, ascii=ui.ascii, colour=ui.colour)
+    _draw_heartbeats(canvas, axis, layout.heartbeats, history)
+    _draw_peer_state(canvas, axis, layout, ui, pair, history, now_us)
+    for detector in DETECTOR_ORDER:
+        _draw_lane(canvas, axis, layout, ui, detector, history)
+    _draw_observer_outages(canvas, axis, layout, pair, history.observer_outages, now_us)
+    _draw_time_axis(canvas, axis, layout, ascii=ui.ascii)
+    return fit([_heading(view, ui, pair, sample, width), *canvas.rows()[1:], *footer], width, height, ascii=ui.ascii)
+
+
+def time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
+    """Return an axis of about `span_us` that ends at `now_us`. Columns keep their periods as the chart scrolls."""
+    columns = width - LABEL_CELLS - VALUE_CELLS
+    column_us = -(-span_us // (columns * MS)) * MS
+    return TimeAxis((now_us // column_us + 1 - columns) * column_us, column_us, columns, LABEL_CELLS)
+
+
+def _notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
+    return fit(wrapped(text, width, "dim", lead=" "), width, height, ascii=ui.ascii)
+
+
+def _lay_out(height: int, footer_rows: int) -> _Layout:
+    """Give the plot all rows that the other parts do not need."""
+    has_captions = height >= CAPTIONS_HEIGHT_MIN
+    bar_rows = 2 if height >= THICK_BARS_HEIGHT_MIN else 1
+    axis_row = height - footer_rows - 1 - has_captions
+    lanes = axis_row - len(DETECTOR_ORDER) * (has_captions + bar_rows)
+    return _Layout(1 + has_captions, lanes - 2, lanes - 1, lanes, axis_row, has_captions, bar_rows)
+
+
+# ---- the rows on the time axis --------------------------------------------------------------------------------------
+
+
+def _draw_labels(canvas: Canvas, axis: TimeAxis, y: int, label: Span, value: Span) -> None:
+    """Write a row's name left of the time axis, and its current value on the right."""
+    canvas.put(axis.left - 1 - len(label[0]), y, *label)
+    canvas.put(axis.left + axis.columns + 1, y, *value)
+
+
+def _draw_heartbeats(canvas: Canvas, axis: TimeAxis, y: int, history: PairHistory) -> None:
+    _draw_labels(canvas, axis, y, ("heartbeats", "text"), (f"~{duration(history.samples[-1].mean_us)}", "dim"))
+    for sample in history.samples:
+        for arrival_us in sample.arrivals_us:
+            for column in axis.columns_between(arrival_us, arrival_us):
+                canvas.put(axis.left + column, y, "•", "text")
+
+
+def _draw_peer_state(
+    canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, pair: NodePair, history: PairHistory, now_us: Micros
+) -> None:
+    """Draw the peer's outages as bars, and shade the plot above them."""
+    y = layout.state
+    _draw_labels(canvas, axis, y, (f"{pair.peer} state", "text"), ("limit:", "dim"))  # heads the lanes' values
+    for column in axis.columns_between(history.samples[0].lab_us, now_us):
+        canvas.put(axis.left + column, y, "─", "line")
+    for outage in history.peer_outages:
+        end_us = outage.ended_us or now_us
+        columns = axis.columns_between(outage.began_us, end_us)
+        name = outage.kind.upper()
+        _draw_bar(canvas, axis, y, ui, columns, "text")
+        _label_bar(canvas, axis, y, columns, "text", (f"{name} {duration(end_us - outage.began_us)}", name))
+        for row in range(layout.plot, y):
+            canvas.shade(axis.left + columns.start, row, len(columns), "shaded")
+
+
+def _draw_lane(
+    canvas: Canvas, axis: TimeAxis, layout: _Layout, ui: UiState, detector: str, history: PairHistory
+) -> None:
+    """Draw a thin line while the detector tolerates a long silence, and a bar from its conviction on."""
+    y = layout.bar_row(DETECTOR_ORDER.index(detector))
+    style = f"detector.{detector}"
+    sample = history.samples[-1]
+    label = f"▸{detector}" if detector == sample.tuning.detector else detector
+    limit_us = sample.silence_limits_us[DETECTORS.index(detector)]
+    _draw_labels(canvas, axis, y, (label, f"{style}+bold"), (duration(limit_us), style))
+    long_silences = [silence for silence in history.silences if is_long(history, silence)]
+    for silence in long_silences:
+        for column in axis.columns_between(silence.start_us, silence.end_us):
+            canvas.put(axis.left + column, y, "┄", style)
+    for silence in reversed(long_silences):  # newest first, because an older caption yields to a newer one
+        conviction = silence.convictions.get(detector)
+        if conviction is None or not (columns := axis.columns_between(conviction.at_us, silence.end_us)):
+            continue
+        for row in range(y, y + layout.bar_rows):
+            _draw_bar(canvas, axis, row, ui, columns, style)
+        after = duration(conviction.silence_us)
+        verb = "convicts" if detector == silence.segments[-1].sample.tuning.detector else "would convict"
+        texts = (f"{verb} after {after}", f"after {after}", after)
+        if layout.has_captions:
+            _write_caption(canvas, axis.left + columns.start, y - 1, f"{style}+bold", texts)
+        else:
+            _label_bar(canvas, axis, y, columns, style, texts, may_overflow=False)
+
+
+def _draw_bar(canvas: Canvas, axis: TimeAxis, y: int, ui: UiState, columns: range, style: str) -> None:
+    canvas.put(axis.left + columns.start, y, ("#" if ui.ascii else "█") * len(columns), style)
+
+
+def _label_bar(
+    canvas: Canvas, axis: TimeAxis, y: int, columns: range, style: str, texts: Sequence[str], may_overflow: bool = True
+) -> None:
+    """Write the first of `texts` that fits inside a bar. If none does, `may_overflow` puts the last one on its left."""
+    x = axis.left + columns.start
+    if text := next((text for text in texts if len(text) + 2 <= len(columns)), ""):
+        canvas.put(x + 1, y, text, f"{style}+inverse")
+    elif may_overflow and columns and columns.start > len(texts[-1]) + 2:
+        canvas.put(x - len(texts[-1]) - 2, y, f" {texts[-1]} ", f"{style}+bold")
+
+
+def _write_caption(canvas: Canvas, x: int, y: int, style: str, texts: Sequence[str]) -> None:
+    """Write the first of `texts` that has free space at (x, y)."""
+    fitting = (text for text in texts if x + len(text) < canvas.width and canvas.is_blank(x, y, len(text) + 1))
+    canvas.put(x, y, next(fitting, ""), style)
+
+
+def _draw_observer_outages(
+    canvas: Canvas, axis: TimeAxis, layout: _Layout, pair: NodePair, outages: Iterable[Outage], now_us: Micros
+) -> None:
+    """Hatch the periods in which the observer did not run, and so measured nothing."""
+    for outage in outages:
+        columns = axis.columns_between(outage.began_us, outage.ended_us or now_us)
+        x = axis.left + columns.start
+        for y in (*range(layout.plot, layout.state), *range(layout.lanes, layout.time_axis)):
+            canvas.put(x, y, "╱" * len(columns), "nodata")
+        text = f" observer {pair.observer} {outage.kind} "
+        if len(text) <= len(columns):
+            canvas.put(x + (len(columns) - len(text)) // 2, layout.heartbeats, text, "warn")
+
+
+def _draw_time_axis(canvas: Canvas, axis: TimeAxis, layout: _Layout, *, ascii: bool) -> None:
+    """Draw the axis with ages in seconds. Without a row for captions, the ages replace the tick marks."""
+    y = layout.time_axis
+    label_row = y + layout.has_captions
+    tick = "+" if ascii else "┬"
+    canvas.put(axis.left, y, "─" * (axis.columns - 1) + tick, "line")
+    _draw_labels(canvas, axis, label_row, ("lab time", "axis"), ("", ""))
+    canvas.put(axis.left + axis.columns - 3, label_row, " now", "axis")
+    step_us = next((step for step in TICK_STEPS_US if step >= TICK_CELLS_MIN * axis.column_us), TICK_STEPS_US[-1])
+    for age_us in range(step_us, axis.columns * axis.column_us, step_us):
+        column = axis.columns - 1 - round(age_us / axis.column_us)
+        text = f" −{age_us / SECOND:g} s "
+        if column >= len(text) // 2:
+            canvas.put(axis.left + column, y, tick, "line")
+            canvas.put(axis.left + column - len(text) // 2, label_row, text, "axis")
+
+
+# ---- the heading, the legend and the settings -----------------------------------------------------------------------
+
+
+def _heading(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample, width: int) -> Row:
+    """Return the pair with the keys that change it, and the observer's current verdict on the right."""
+    left: list[Span] = [
+        (" observer ", "dim"),
+        (pair.observer, "title"),
+        (" < >", "key"),
+        ("   peer ", "dim"),
+        (pair.peer, "title"),
+        (" ↑ ↓", "key"),
+    ]
+    left += [("   a", "key"), (" auto", "dim")] if ui.of(LabState).observer_node else [("   (auto)", "dim")]
+    verdict, details = _verdict_spans(view, ui, pair, sample)
+    while details and width_of([*left, *details, verdict]) + 3 > width:
+        details.pop()
+    return (*left, (" " * max(1, width - width_of([*left, *details, verdict]) - 1), ""), *details, verdict)
+
+
+def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerSample) -> tuple[Span, list[Span]]:
+    """Return the verdict, and the values behind it in order of importance."""
+    process = view.nodes[pair.observer].process
+    if process != "up":
+        return (f"{pair.observer} is {process}", "warn"), []
+    verdict = ("not suspected", "good") if sample.alive else (" SUSPECTED ", "badge.bad")
+    if sample.silence_us == NO_HEARTBEAT:
+        return verdict, [("no heartbeat yet  ", "dim")]
+    return verdict, [
+        (f"{'phi' if ui.ascii else 'φ'} {phi_text(sample.phi_tenths):<3}  ", "title"),
+        (f"silent {duration(sample.silence_us):<6}  ", "dim"),
+    ]
+
+
+def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
+    """Return the legend entries that fit, the most important first."""
+    entries: list[Row] = [
+        (("#" if ui.ascii else "█", "text"), (" convicts", "dim")),
+        (("┄", "text"), (" tolerates", "dim")),
+        (("▸", "text"), (" deciding detector", "dim")),
+        (("limit:", "text"), (" silence that convicts", "dim")),
+        (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
+        (("~", "text"), (" mean interval", "dim")),
+    ]
+    spans: list[Span] = [(" ", "")]
+    for entry in entries:
+        if width_of(spans) + width_of(entry) < width:
+            spans += [*entry, ("   ", "")]
+    return tuple(spans[:-1])
+
+
+def _settings(ui: UiState, tuning: Tuning, width: int) -> Row:
+    """Return the observer's settings, after the key that changes them if it fits."""
+    labels = {field: field for field in ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")}
+    # The lanes already mark the deciding detector, so a narrow row can leave it out.
+    short_labels = {field: label.removeprefix("acceptable-") for field, label in labels.items() if field != "detector"}
+    key: list[Span] = [] if ui.observer else [(" s", "key"), (" tune: ", "dim")]
+    spans: list[Span] = []
+    for lead, names in ((key, labels), (key, short_labels), ([], short_labels)):
+        spans = [*lead]
+        for field, label in names.items():
+            spans += [(f"{'  ' if len(spans) > len(lead) else ' '}{label} ", "dim"), (tuning.text(field), "text")]
+        if width_of(spans) <= width:
+            break
+    return tuple(spans)

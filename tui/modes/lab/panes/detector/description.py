@@ -1,0 +1,98 @@
+"""Describes the φ chart in sentences: the narration of the Phi screen, and the chart's text for screen readers."""
+
+from __future__ import annotations
+
+from cluster.core.detect.phi import DETECTORS
+from cluster.core.types import Micros
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.heartbeat_reports import NO_HEARTBEAT
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes import narrator
+from tui.modes.lab.panes.detector.pair import FOLLOW_US, NodePair, selected_pair
+from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, outage_during
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import duration, fit, listed
+from tui.widgets.narration import wrapped_sentence
+
+# The detectors in the order in which they convict with the default settings.
+DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the narration: the pair's latest long silence, unless the general narration matters more."""
+    pair = selected_pair(view, ui)
+    if pair is not None and not narrator.has_priority(view):
+        since_us = lab_us(view, view.now_us) - FOLLOW_US
+        history = build_history(view, pair, since_us)
+        silence = latest_long_silence(history, since_us)
+        if silence is not None:
+            text = describe_silence(history, pair, silence)
+            return fit(wrapped_sentence(text, "warn", ui, width, height), width, height)
+    return narrator.rows(view, ui, width, height)
+
+
+def is_long(history: PairHistory, silence: Silence) -> bool:
+    """Return whether a silence is worth showing: a detector convicted the peer, or the peer had an outage."""
+    if silence.convictions:
+        return True
+    # Relayed heartbeats still arrive just after an outage begins, so ignore silences of the usual length.
+    is_unusual = silence.length_us > 2 * silence.segments[-1].sample.mean_us
+    return is_unusual and outage_during(history.peer_outages, silence.start_us, silence.end_us) is not None
+
+
+def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence | None:
+    """Return the newest long silence that ended after `since_us`, if any."""
+    recent = (silence for silence in reversed(history.silences) if silence.end_us >= since_us)
+    return next((silence for silence in recent if is_long(history, silence)), None)
+
+
+def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
+    """Describe a silence, its cause, and when each detector convicted the peer."""
+    is_ongoing = silence is history.silences[-1]
+    outage = outage_during(history.peer_outages, silence.start_us, silence.end_us)
+    state = outage.kind if outage is not None else "running"
+    length = duration(silence.length_us)
+    if is_ongoing:
+        cause = f"{pair.peer} is {state} and has been silent for {length}."
+    else:
+        cause = f"{pair.peer} was {state} and silent for {length}."
+    convicted = sorted(silence.convictions.items(), key=lambda item: item[1].silence_us)
+    if not convicted:
+        return f"{cause} No detector on {pair.observer} {'has convicted it yet' if is_ongoing else 'convicted it'}."
+    times = ", ".join(f"{detector} after {duration(conviction.silence_us)}" for detector, conviction in convicted)
+    others = [detector for detector in DETECTOR_ORDER if detector not in silence.convictions]
+    rest = f"; not {'yet ' if is_ongoing else ''}by {listed(others)}" if others else ""
+    return f"{cause} Convicted by {times}{rest}."
+
+
+def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
+    """Describe everything that the chart shows for a pair, one sentence or two per line."""
+    observer, peer = pair
+    history = build_history(view, pair)
+    if not history.samples:
+        return [explain_missing_data(view, pair)]
+    sample = history.samples[-1]
+    tuning = sample.tuning
+    process = view.nodes[observer].process
+    lines = [] if process == "up" else [f"{observer} is {process}, so these values are from its last report."]
+    verdict = f"{observer} {'does not suspect' if sample.alive else 'suspects'} {peer}"
+    if sample.silence_us == NO_HEARTBEAT:
+        lines.append(f"{verdict}, and has not received a heartbeat from it yet.")
+    else:
+        lines.append(f"{verdict}: φ is {sample.phi_tenths / 10:.1f} and the threshold is {tuning.text('threshold')}.")
+        lines.append(
+            f"The last heartbeat arrived {duration(sample.silence_us)} ago. The mean interval is "
+            f"{duration(sample.mean_us)}, with a standard deviation of {duration(sample.std_us)}."
+        )
+    limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
+    lines.append(f"Silence until conviction: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}.")
+    if (silence := latest_long_silence(history)) is not None:
+        lines.append(describe_silence(history, pair, silence))
+    return [*lines, f"Settings: {tuning.describe()}."]
+
+
+def explain_missing_data(view: ClusterView, pair: NodePair) -> str:
+    """Explain why there are no samples for a pair."""
+    if view.tuning is None:
+        return "No heartbeat data: this lab was run by an earlier release of faultline, which did not report it."
+    return f"No heartbeat data yet: {pair.observer} has not reported on {pair.peer}."

@@ -1,0 +1,65 @@
+"""The PEERS pane: the observer's current φ for every node, and its heartbeat statistics for the chart's peer."""
+
+from __future__ import annotations
+
+from cluster.core.types import NodeId, sorted_by_number
+from cluster.telemetry.events import Belief
+from cluster.telemetry.heartbeat_reports import peer_samples
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
+from tui.modes.lab.panes.pulse import phi_text
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.spans import duration, fit, window_around
+
+STATISTICS_HEIGHT_MIN = 12
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return a heading and the nodes that fit, including the selected peer, followed by the statistics."""
+    pair = selected_pair(view, ui)
+    if pair is None:
+        return fit([[(" no peers", "dim")]], width, height)
+    observer = view.nodes[pair.observer]
+    report = observer.state if observer.process == "up" else None
+    beliefs = {belief.node: belief for belief in report.beliefs} if report is not None else {}
+    nodes = sorted_by_number(view.nodes)
+    statistics = _statistics_rows(view, pair) if height >= STATISTICS_HEIGHT_MIN else []
+    list_rows = height - len(statistics) - 1
+    free_rows = list_rows if len(nodes) <= list_rows else list_rows - 1
+    shown = window_around(len(nodes), nodes.index(pair.peer), free_rows)
+    lines: list[Row] = [((f" {'phi' if ui.ascii else 'φ'} as seen by {pair.observer}", "axis"),)]
+    lines += [_node_row(view, ui, pair, nodes[index], beliefs.get(nodes[index])) for index in shown]
+    if len(shown) < len(nodes):
+        lines.append(((f"   … {len(nodes) - len(shown)} more", "dim"),))
+    return fit([*lines, *statistics], width, height, ascii=ui.ascii)
+
+
+def _statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
+    """Return the statistics that φ is computed from. The detector raises a lower deviation to the floor."""
+    samples = peer_samples(view, *pair)
+    if not samples:
+        return []
+    sample = samples[-1]
+    values = {"mean": sample.mean_us, "deviation": sample.std_us, "floor": sample.tuning.std_floor_us}
+    return [
+        (),
+        ((" heartbeat intervals", "axis"),),
+        *(((f" {label:<11}", "dim"), (f"{duration(value):>7}", "text")) for label, value in values.items()),
+    ]
+
+
+def _node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, belief: Belief | None) -> Row:
+    state = states_of(view)[node]
+    is_selected = node == pair.peer
+    value: Span
+    if node == pair.observer:
+        value = (" observer", "dim")
+    elif belief is None:
+        value = ("   -", "dim")
+    elif belief.alive:
+        value = (f"{phi_text(belief.phi_tenths):>4}", "" if belief.phi_tenths >= 10 else "dim")
+    else:
+        value = (f"{phi_text(belief.phi_tenths):>4} suspected", "bad")
+    style = "cursor" if is_selected else ""
+    return (("▸" if is_selected else " ", style), (shape(state, ui.ascii), state), (f" {node:<3}", style), value)

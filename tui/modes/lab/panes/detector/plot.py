@@ -1,0 +1,199 @@
+"""Draws the upper part of the φ chart: one curve per failure detector, the threshold line and the φ axis.
+
+The deciding detector's curve is continuous. The other three are drawn only during long silences, for clarity.
+
+Invariants:
+- A column shows the highest φ within its period, so a short peak is never lost.
+- A curve reaches the threshold line only in a column in which its φ reaches the threshold.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from cluster.core.types import Micros
+from tui.modes.lab.panes.detector.description import DETECTOR_ORDER, is_long
+from tui.modes.lab.panes.detector.silences import PairHistory, Segment
+from tui.widgets.drawing.canvas import Canvas
+
+# The height of the threshold line, as a share of the plot's height.
+THRESHOLD_HEIGHT = 0.7
+# The glyphs of a curve: horizontal, vertical, the two corners of a rise (lower first), and of a fall (upper first).
+HEAVY_LINE = "━┃┛┏┓┗"
+LIGHT_LINE = "─│╯╭╮╰"
+HEAVY_LINE_ASCII = "######"
+LIGHT_LINE_ASCII = "-|'..'"
+STEEP_DETECTORS = ("akka", "normal")
+LONG_NAMES = {"timeout": "fixed timeout"}
+
+
+class TimeAxis(NamedTuple):
+    """Maps lab time to `columns` columns of `column_us` each, the first at canvas position `left`."""
+
+    start_us: Micros
+    column_us: Micros
+    columns: int
+    left: int
+
+    def column_at(self, at_us: Micros) -> int:
+        """Return the column that contains a time. It is out of range for a time outside the axis."""
+        return (at_us - self.start_us) // self.column_us
+
+    def columns_between(self, start_us: Micros, end_us: Micros) -> range:
+        """Return the visible columns that contain any time from `start_us` to `end_us`."""
+        return range(max(0, self.column_at(start_us)), min(self.columns, self.column_at(end_us) + 1))
+
+
+class PlotColumn(NamedTuple):
+    """One column. `phi` has the highest φ of each detector, and `is_long` is set during a long silence."""
+
+    phi: dict[str, float]
+    threshold: float
+    is_long: bool
+
+
+def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | None]:
+    """Return the values of each column, or None where there is no data."""
+    longest: dict[int, tuple[Micros, Segment, bool]] = {}
+    for silence in history.silences:
+        is_long_silence = is_long(history, silence)
+        for segment in silence.segments:
+            for column in axis.columns_between(segment.start_us, segment.end_us):
+                column_end_us = axis.start_us + (column + 1) * axis.column_us
+                silence_us = min(segment.end_us, column_end_us) - segment.silent_since_us
+                if column not in longest or silence_us >= longest[column][0]:
+                    longest[column] = (silence_us, segment, is_long_silence)
+    return [_evaluate(*longest[column]) if column in longest else None for column in range(axis.columns)]
+
+
+def _evaluate(silence_us: Micros, segment: Segment, is_long_silence: bool) -> PlotColumn:
+    sample = segment.sample
+    phi = {detector: sample.phi_tenths_after(silence_us, detector) / 10 for detector in DETECTOR_ORDER}
+    return PlotColumn(phi, sample.tuning.threshold, is_long_silence)
+
+
+def _round_label(phi: float) -> str:
+    return f"{phi:.0f}" if phi >= 10 else f"{phi:.2g}"
+
+
+class Plot:
+    """The curves of `columns` on `height` rows of a canvas, from row `top`. `threshold` is the current threshold."""
+
+    def __init__(
+        self,
+        canvas: Canvas,
+        axis: TimeAxis,
+        top: int,
+        height: int,
+        columns: Sequence[PlotColumn | None],
+        threshold: float,
+    ) -> None:
+        self._canvas = canvas
+        self._axis = axis
+        self._bottom = top + height - 1
+        self._top_level = height - 1  # a level is a number of rows above the bottom one
+        self._columns = columns
+        self._threshold = threshold
+        highest_threshold = max([threshold, *(column.threshold for column in columns if column is not None)])
+        self._phi_per_row = highest_threshold / max(1, round(self._top_level * THRESHOLD_HEIGHT))
+
+    def draw(self, decider: str, *, ascii: bool, colour: bool) -> None:
+        """Draw everything, with the curve of `decider` on top. Without colour, the other curves are thinner."""
+        self._draw_phi_axis(ascii=ascii)
+        self._draw_threshold()
+        heavy, light = (
+            (HEAVY_LINE_ASCII, LIGHT_LINE_ASCII) if ascii else (HEAVY_LINE, HEAVY_LINE if colour else LIGHT_LINE)
+        )
+        others = [detector for detector in DETECTOR_ORDER if detector != decider]
+        levels = {detector: self._curve_levels(detector, is_continuous=False) for detector in reversed(others)}
+        levels[decider] = self._curve_levels(decider, is_continuous=True)
+        for detector, curve in levels.items():
+            self._draw_curve(curve, heavy if detector == decider else light, f"detector.{detector}")
+        for detector in (decider, *others):
+            self._label_curve(detector, levels[detector])
+
+    def _threshold_level(self, threshold: float) -> int:
+        return max(1, round(threshold / self._phi_per_row))
+
+    def _curve_levels(self, detector: str, *, is_continuous: bool) -> list[int | None]:
+        """Return the curve's level in each column, or None where it is not drawn."""
+        levels: list[int | None] = []
+        for column in self._columns:
+            if column is None or not (is_continuous or column.is_long):
+                levels.append(None)
+                continue
+            phi = column.phi[detector]
+            level = min(self._top_level, round(phi / self._phi_per_row))
+            threshold_level = self._threshold_level(column.threshold)
+            levels.append(max(level, threshold_level) if phi >= column.threshold else min(level, threshold_level - 1))
+        return levels
+
+    def _draw_phi_axis(self, *, ascii: bool) -> None:
+        x = self._axis.left - 1
+        threshold_level = self._threshold_level(self._threshold)
+        labels = {0: "0"}
+        if self._top_level > threshold_level:
+            labels[self._top_level] = f"{_round_label(self._top_level * self._phi_per_row)}+"
+        if threshold_level >= 4 and threshold_level % 2 == 0:
+            labels[threshold_level // 2] = _round_label(threshold_level // 2 * self._phi_per_row)
+        for level in range(self._top_level + 1):
+            has_tick = level in labels or level == threshold_level
+            self._canvas.put(x, self._bottom - level, ("+" if ascii else "┤") if has_tick else "│", "axis")
+        for level, text in labels.items():
+            self._canvas.put(x - 1 - len(text), self._bottom - level, text, "axis")
+        text = f"{self._threshold:g}"
+        self._canvas.put(x - 1 - len(text), self._bottom - threshold_level, text, "title")
+        self._canvas.put(1, self._bottom - self._top_level, "phi" if ascii else "φ", "title")
+
+    def _draw_threshold(self) -> None:
+        """Draw the threshold that was in force in each column."""
+        threshold = self._threshold
+        for index in reversed(range(len(self._columns))):
+            column = self._columns[index]
+            threshold = threshold if column is None else column.threshold
+            self._canvas.put(self._axis.left + index, self._bottom - self._threshold_level(threshold), "╍", "text")
+        right = self._axis.left + self._axis.columns
+        self._canvas.put(right + 1, self._bottom - self._threshold_level(self._threshold), "threshold", "title")
+
+    def _draw_curve(self, levels: Sequence[int | None], glyphs: str, style: str) -> None:
+        horizontal, vertical, rise_start, rise_end, fall_start, fall_end = glyphs
+        previous: int | None = None
+        for index, level in enumerate(levels):
+            x = self._axis.left + index
+            if level is not None and previous in (None, level):
+                self._canvas.put(x, self._bottom - level, horizontal, style)
+            elif level is not None and previous is not None:
+                for between in range(min(level, previous) + 1, max(level, previous)):
+                    self._canvas.put(x, self._bottom - between, vertical, style)
+                self._canvas.put(x, self._bottom - previous, rise_start if level > previous else fall_start, style)
+                self._canvas.put(x, self._bottom - level, rise_end if level > previous else fall_end, style)
+            previous = level
+
+    def _label_curve(self, detector: str, levels: Sequence[int | None]) -> None:
+        """Write the detector's name beside the newest high rise of its curve that has free space next to it."""
+        style = f"detector.{detector}"
+        for column, y in self._rising_cells(levels):
+            x = self._axis.left + column
+            if detector in STEEP_DETECTORS:
+                # These curves nearly coincide and rise first, so their labels share the free space on their left.
+                places = [(x - gap - len(detector), detector) for gap in (1, 2)]
+            elif self._canvas.style_at(x, y) == style and self._canvas.is_blank(x + 1, y, 1):
+                places = [(x + 2, text) for text in (LONG_NAMES.get(detector, detector), detector)]
+            else:
+                continue
+            for start, text in places:
+                is_inside = 0 <= start - self._axis.left <= self._axis.columns - len(text)
+                if is_inside and self._canvas.is_blank(start, y, len(text)):
+                    self._canvas.put(start, y, text, f"{style}+bold")
+                    return
+
+    def _rising_cells(self, levels: Sequence[int | None]) -> Iterator[tuple[int, int]]:
+        """Yield the column and canvas row of each cell in which a curve rises to a high level, newest first."""
+        lowest_level = max(1, self._threshold_level(self._threshold) // 2)
+        for column in reversed(range(1, len(levels))):
+            level = levels[column]
+            previous = levels[column - 1]
+            if level is not None and previous is not None and level > previous and level >= lowest_level:
+                for between in range(min(level, self._top_level - 1), max(0, previous - 1), -1):
+                    yield column, self._bottom - between

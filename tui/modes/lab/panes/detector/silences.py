@@ -1,0 +1,158 @@
+"""Reconstructs the silences between a peer's heartbeats, and when each failure detector convicts the peer.
+
+An observer reports a few times per second. Each report has the heartbeat arrivals and the statistics that φ is computed
+from, so φ and the conviction times are known for every moment in between. All times are lab times.
+
+Invariants:
+- Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
+- The deciding detector's conviction agrees with every report of the observer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from cluster.core.detect.phi import DETECTORS
+from cluster.core.types import MS, Micros
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
+from cluster.telemetry.outages import Outage, outages, process_outages
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes.detector.pair import NodePair
+
+# Reports that are further apart than this have had reports lost between them, and with those their heartbeats.
+REPORT_GAP_MAX_US: Micros = 1_500 * MS
+
+
+class Segment(NamedTuple):
+    """A part of a silence during which the detector's statistics and settings are those of `sample`.
+
+    Attributes:
+        silent_since_us: The last heartbeat's arrival, moved later by any pause of the observer.
+        ends_with_report: Whether `sample` was taken at `end_us`. Otherwise a heartbeat arrived then.
+    """
+
+    start_us: Micros
+    end_us: Micros
+    silent_since_us: Micros
+    sample: PeerSample
+    ends_with_report: bool
+
+
+class Conviction(NamedTuple):
+    """The moment at which a detector convicts the peer, and the length of the silence by then."""
+
+    at_us: Micros
+    silence_us: Micros
+
+
+class Silence(NamedTuple):
+    """The time from one heartbeat to the next, or to the last report. `convictions` is keyed by detector."""
+
+    segments: tuple[Segment, ...]
+    convictions: dict[str, Conviction]
+
+    @property
+    def start_us(self) -> Micros:
+        return self.segments[0].silent_since_us
+
+    @property
+    def end_us(self) -> Micros:
+        return self.segments[-1].end_us
+
+    @property
+    def length_us(self) -> Micros:
+        """The length as the observer measured it, which excludes the observer's own pauses."""
+        return self.end_us - self.segments[-1].silent_since_us
+
+
+class PairHistory(NamedTuple):
+    """The recent history of one observer and peer, oldest first. An outage that lasts has an `ended_us` of 0."""
+
+    samples: list[PeerSample]
+    silences: list[Silence]
+    peer_outages: list[Outage]
+    observer_outages: list[Outage]
+
+
+def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = None) -> PairHistory:
+    """Return the pair's history. With `since_us`, omit the silences that ended well before that time."""
+    samples = peer_samples(view, *pair)
+    if since_us is not None:
+        samples = [sample for sample in samples if sample.lab_us >= since_us - REPORT_GAP_MAX_US] or samples[-1:]
+    observer_outages = _in_lab_time(view, process_outages(view, pair.observer))
+    silences = [Silence(segments, _find_convictions(segments)) for segments in _split(samples, observer_outages)]
+    return PairHistory(samples, silences, _in_lab_time(view, outages(view, *pair)), observer_outages)
+
+
+def outage_during(periods: Sequence[Outage], start_us: Micros, end_us: Micros) -> Outage | None:
+    """Return the newest outage that overlaps the time from `start_us` to `end_us`, if any."""
+    overlapping = (each for each in reversed(periods) if each.began_us < end_us)
+    return next((each for each in overlapping if not each.ended_us or each.ended_us > start_us), None)
+
+
+def _in_lab_time(view: ClusterView, periods: Sequence[Outage]) -> list[Outage]:
+    return [
+        Outage(each.kind, lab_us(view, each.began_us), each.ended_us and lab_us(view, each.ended_us))
+        for each in periods
+    ]
+
+
+def _split(samples: Sequence[PeerSample], observer_outages: Sequence[Outage]) -> Iterator[tuple[Segment, ...]]:
+    """Yield the segments of each silence."""
+    segments: list[Segment] = []
+    previous: PeerSample | None = None
+    for sample in samples:
+        is_continuous = previous is not None and _is_continuous(previous, sample, observer_outages)
+        if previous is not None and is_continuous and sample.arrivals_us:
+            end_us = max(previous.lab_us, sample.arrivals_us[0])
+            segments.append(Segment(previous.lab_us, end_us, previous.lab_us - previous.silence_us, previous, False))
+        is_new_silence = previous is None or sample.epoch != previous.epoch or sample.arrivals_us
+        if segments and is_new_silence:
+            yield tuple(segments)
+            segments = []
+        for start_us, end_us in zip(sample.arrivals_us, sample.arrivals_us[1:], strict=False):
+            yield (Segment(start_us, end_us, start_us, sample, False),)
+        if sample.silence_us != NO_HEARTBEAT:
+            silent_since_us = sample.lab_us - sample.silence_us
+            if sample.arrivals_us:
+                start_us = silent_since_us
+            else:
+                start_us = previous.lab_us if previous is not None and is_continuous else sample.lab_us
+            segments.append(Segment(start_us, sample.lab_us, silent_since_us, sample, True))
+        previous = sample
+    if segments:
+        yield tuple(segments)
+
+
+def _is_continuous(previous: PeerSample, sample: PeerSample, observer_outages: Sequence[Outage]) -> bool:
+    """Return whether the observer ran throughout the time between two reports, and reported every heartbeat in it."""
+    return (
+        previous.epoch == sample.epoch
+        and previous.silence_us != NO_HEARTBEAT
+        and sample.lab_us - previous.lab_us <= REPORT_GAP_MAX_US
+        and len(sample.arrivals_us) < ARRIVALS_MAX
+        and outage_during(observer_outages, previous.lab_us, sample.lab_us) is None
+    )
+
+
+def _find_convictions(segments: Sequence[Segment]) -> dict[str, Conviction]:
+    """Return the first moment at which each detector's limit is reached. Only a heartbeat clears a conviction."""
+    convictions: dict[str, Conviction] = {}
+    for index, segment in enumerate(segments):
+        sample = segment.sample
+        silence_us = segment.end_us - segment.silent_since_us
+        limits_us = dict(zip(DETECTORS, sample.silence_limits_us, strict=True))
+        decider = sample.tuning.detector
+        if segment.ends_with_report and sample.alive and limits_us[decider] <= silence_us:
+            continue  # the observer suspends all convictions for a moment after its own pause
+        # The first segment may be all that is left of a silence that began before the history.
+        earliest_us = segment.start_us - segment.silent_since_us if index else 0
+        for detector, limit_us in limits_us.items():
+            if limit_us <= silence_us and detector not in convictions:
+                after_us = max(limit_us, earliest_us)
+                convictions[detector] = Conviction(segment.silent_since_us + after_us, after_us)
+        if segment.ends_with_report and not sample.alive:  # a conviction outlasts a change to more lenient settings
+            convictions.setdefault(decider, Conviction(segment.end_us, silence_us))
+    return convictions

@@ -1,0 +1,19 @@
+"""The Phi screen: a chart of one observer's failure detectors for one peer, and the list of peers to select from."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+from textual.containers import Horizontal
+
+from tui.modes.lab.screens.base import LabScreen
+from tui.shell.painter import Pane
+
+
+class DetectorScreen(LabScreen):
+    PANES = (Pane("phichart", "PHI CHART  failure detectors compared"), Pane("peers", "PEERS"))
+    NARRATOR = "phinarrator"
+
+    def body(self) -> ComposeResult:
+        with Horizontal(id="above"):
+            yield self.framed("phichart")
+            yield self.framed("peers")

@@ -1,0 +1,66 @@
+"""The prompt behind the `s` key, which steps through the values of the gossip and failure detector settings.
+
+Each step sends a `tune` command. The prompt shows the value that the lab reports, never the one that was requested.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cluster.commands.tuning import TUNABLE_FIELDS, TunableField, Tuning
+from tui.shell import reducer as r
+from tui.shell.store import Store
+from tui.state import Prompt, hints
+
+VERB = "tune"
+KEYS_HINT = "← → change · ↑ ↓ other setting · e enter a value · u undo · esc close"
+_FIELD_NAMES = tuple(TUNABLE_FIELDS)
+
+
+def selectable_values(field: TunableField, tuning: Tuning) -> list[str]:
+    """Return the field's typical values and its current one. Quantities are in ascending order."""
+    current = tuning.text(field.name)
+    if current in field.examples:
+        return list(field.examples)
+    return sorted((*field.examples, current), key=field.parse)
+
+
+def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
+    """Return the prompt for one field. Its `value` is the field's name."""
+    field = TUNABLE_FIELDS[field_name]
+    current = tuning.text(field_name)
+    values = "".join(f"[{value}]" if value == current else f" {value} " for value in selectable_values(field, tuning))
+    position = f"{_FIELD_NAMES.index(field_name) + 1}/{len(_FIELD_NAMES)}"
+    return Prompt(VERB, f"tune {position} {field_name}:  {values}", field_name, hints(field.help, KEYS_HINT))
+
+
+class TuningPrompt:
+    """Handles the prompt's keys. `send` sends a command, and `edit` puts one on the command line."""
+
+    def __init__(self, store: Store, send: Callable[[str], None], edit: Callable[[str], None]) -> None:
+        self._store = store
+        self._send = send
+        self._edit = edit
+        self._field_name = "threshold"  # the prompt reopens on the field that it showed last
+
+    def open(self, tuning: Tuning) -> None:
+        self._store.act(r.PromptOpened(build_prompt(self._field_name, tuning)))
+
+    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key in the open prompt."""
+        tuning = self._store.view.tuning
+        if tuning is None or key in ("enter", "s"):
+            self._store.act(r.PromptClosed())
+        elif key in ("up", "down", "tab", "shift+tab"):
+            index = _FIELD_NAMES.index(prompt.value) + (1 if key in ("down", "tab") else -1)
+            self._field_name = _FIELD_NAMES[index % len(_FIELD_NAMES)]
+            self.open(tuning)
+        elif key in ("left", "right"):
+            values = selectable_values(TUNABLE_FIELDS[prompt.value], tuning)
+            index = values.index(tuning.text(prompt.value)) + (1 if key == "right" else -1)
+            if 0 <= index < len(values):
+                self._send(f"tune {prompt.value} {values[index]}")
+        elif key == "e":
+            self._edit(f"tune {prompt.value} ")
+        elif key == "u":
+            self._send("undo")
