@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+from textwrap import wrap
+
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup
 from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip, clock, fit, whole_clauses, width_of, window_around, wrapped
+from tui.widgets.drawing.spans import ELLIPSIS, clip, clock, fit, whole_clauses, width_of, window_around
 
-# With less room than this for the text, an event is truncated instead of wrapped.
-WRAP_CELLS_MIN = 30
+LINES_PER_EVENT_MAX = 4
+# With fewer cells than this beside its time, node and kind, an event's text is truncated instead of wrapped.
+FIRST_LINE_CELLS_MIN = 20
+# With fewer cells than this, the further lines of an event start at `NARROW_INDENT` and not below its first line.
+ALIGNED_CELLS_MIN = 45
+NARROW_INDENT = 10
+_NO_BREAK = "\N{NO-BREAK SPACE}"
 # The style of each kind of line, here and in the journal.
 KIND_STYLES = {
     "LEADER": "leader",
@@ -62,7 +70,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_selected: bool) -> list[Row]:
-    """Draw an event's time, node, kind and text in one or two rows. The repeat count is always visible."""
+    """Draw an event's time, node, kind and text in one or more rows. The repeat count is always visible."""
     # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
     style_suffix = "+cursor" if is_selected else ""
@@ -74,11 +82,29 @@ def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_sel
     )
     style = "cursor" if is_selected else "dim" if line.kind in ("VOTE", "START") else ""
     indent = width_of(head)
-    text_cells = max(0, width - indent - len(line.tail))
-    tail = (line.tail, "accent")
-    if len(line.text) > text_cells >= WRAP_CELLS_MIN:
-        text = "\N{NO-BREAK SPACE}".join(line.text.rsplit(" ", 1))  # never wrap a single word, as in "term 2"
-        first, *rest = wrapped(text, text_cells, style, lines_max=2)
-        if rest:
-            return [(*head, first[1]), ((" " * indent, ""), rest[0][1], tail)]
-    return [clip((*head, *clip(((whole_clauses(line.text, text_cells), style),), text_cells), tail), width)]
+    if width - indent < FIRST_LINE_CELLS_MIN:
+        text = whole_clauses(line.text, max(0, width - indent - len(line.tail)))
+        return [clip((*head, *clip(((text, style),), width - indent - len(line.tail)), (line.tail, "accent")), width)]
+    hanging_indent = indent if width - indent >= ALIGNED_CELLS_MIN else NARROW_INDENT
+    first, *rest = _wrap_text(line.text, line.tail, indent, hanging_indent, width)
+    rows: list[Row] = [(*head, (first, style)), *(((" " * hanging_indent, ""), (text, style)) for text in rest)]
+    if line.tail:
+        rows[-1] = (*rows[-1], (line.tail, "accent"))
+    return [clip(row, width) for row in rows]
+
+
+@lru_cache(maxsize=512)  # wrapping is slow, and the same events are shown in many frames
+def _wrap_text(text: str, tail: str, first_indent: int, indent: int, width: int) -> tuple[str, ...]:
+    """Wrap an event's text so that `tail` fits after its last line. The lines are returned without their indents."""
+    # Keep the last two words together, as in "term 2", and reserve the tail's width after them.
+    reserved = _NO_BREAK * len(tail)
+    lines = wrap(
+        _NO_BREAK.join(text.rsplit(" ", 1)) + reserved,
+        width,
+        initial_indent=" " * first_indent,
+        subsequent_indent=" " * indent,
+        break_on_hyphens=False,
+        max_lines=LINES_PER_EVENT_MAX,
+        placeholder=f" {ELLIPSIS}{reserved}",
+    )
+    return tuple(line.replace(_NO_BREAK, " ").strip() for line in lines) or ("",)

@@ -274,7 +274,7 @@ def _mentions(line: LogLine, name: str) -> bool:
 
 
 def _event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
-    """Return the node's own events and those that name it, newest first. Similar events share a row."""
+    """Return the node's own events and those that name it, newest first. Similar events are grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     lines: list[Row] = [(("events, newest first", "axis"),)]
     related = group_lines(line for line in view.log if line.node == node.node or _mentions(line, node.node))
@@ -286,7 +286,7 @@ def _event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
             else ""
         )
         kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
-        lines.append(
-            clip(((f"{clock(line.first_us, zero_us)} ", "dim"), kind, (prefix + line.text + line.tail, "")), width)
-        )
+        time_text = f"{clock(line.first_us, zero_us)} "
+        first, *rest = wrapped(prefix + line.text + line.tail, width, "", lead=time_text + kind[0])
+        lines += [((time_text, "dim"), kind, first[1]), *rest]
     return lines if len(lines) > 1 else []

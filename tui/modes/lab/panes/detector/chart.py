@@ -99,7 +99,7 @@ def time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
 
 
 def _notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(wrapped(text, width, "dim", lead=" "), width, height, ascii=ui.ascii)
+    return fit(wrapped(text, width - 1, "dim", lead=" "), width, height, ascii=ui.ascii)
 
 
 def _lay_out(height: int, footer_rows: int) -> _Layout:
@@ -266,7 +266,7 @@ def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
     entries: list[Row] = [
         (("#" if ui.ascii else "█", "text"), (" convicts", "dim")),
         (("┄", "text"), (" tolerates", "dim")),
-        (("▸", "text"), (" deciding detector", "dim")),
+        (("▸", "text"), (" decides", "dim")),
         (("limit:", "text"), (" silence that convicts", "dim")),
         (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
         (("~", "text"), (" mean interval", "dim")),

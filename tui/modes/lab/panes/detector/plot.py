@@ -60,7 +60,7 @@ def compute_columns(history: PairHistory, axis: TimeAxis) -> list[PlotColumn | N
         is_long_silence = is_long(history, silence)
         for segment in silence.segments:
             for column in axis.columns_between(segment.start_us, segment.end_us):
-                column_end_us = axis.start_us + (column + 1) * axis.column_us
+                column_end_us = axis.start_us + (column + 1) * axis.column_us - 1
                 silence_us = min(segment.end_us, column_end_us) - segment.silent_since_us
                 if column not in longest or silence_us >= longest[column][0]:
                     longest[column] = (silence_us, segment, is_long_silence)

@@ -5,7 +5,7 @@ from, so φ and the conviction times are known for every moment in between. All 
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
-- The deciding detector's conviction agrees with every report of the observer.
+- The deciding detector's conviction agrees with the observer's reports, and with its retained verdicts.
 """
 
 from __future__ import annotations
@@ -18,11 +18,13 @@ from cluster.core.types import MS, Micros
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.heartbeat_reports import ARRIVALS_MAX, NO_HEARTBEAT, PeerSample, peer_samples
 from cluster.telemetry.outages import Outage, outages, process_outages
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.view import VERDICTS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 
 # Reports that are further apart than this have had reports lost between them, and with those their heartbeats.
 REPORT_GAP_MAX_US: Micros = 1_500 * MS
+# Arrival times are rounded, so a verdict can appear to be slightly later than the heartbeat that followed it.
+VERDICT_SLACK_US: Micros = 10 * MS
 
 
 class Segment(NamedTuple):
@@ -83,6 +85,7 @@ def build_history(view: ClusterView, pair: NodePair, since_us: Micros | None = N
         samples = [sample for sample in samples if sample.lab_us >= since_us - REPORT_GAP_MAX_US] or samples[-1:]
     observer_outages = _in_lab_time(view, process_outages(view, pair.observer))
     silences = [Silence(segments, _find_convictions(segments)) for segments in _split(samples, observer_outages)]
+    silences = _drop_unconfirmed_convictions(view, pair, silences)
     return PairHistory(samples, silences, _in_lab_time(view, outages(view, *pair)), observer_outages)
 
 
@@ -90,6 +93,30 @@ def outage_during(periods: Sequence[Outage], start_us: Micros, end_us: Micros) -
     """Return the newest outage that overlaps the time from `start_us` to `end_us`, if any."""
     overlapping = (each for each in reversed(periods) if each.began_us < end_us)
     return next((each for each in overlapping if not each.ended_us or each.ended_us > start_us), None)
+
+
+def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
+    """Remove the convictions of each silence in which the observer, contrary to the computation, did not convict.
+
+    An observer that is starved of CPU time discounts its own pauses. A heartbeat can hide that from its next report.
+    """
+    is_complete = len(view.verdicts) < VERDICTS_MAX
+    known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)
+    verdicts_us = [
+        lab_us(view, verdict.at_us)
+        for verdict in view.verdicts
+        if verdict.convicted and (verdict.observer, verdict.subject) == pair
+    ]
+
+    def is_unconfirmed(silence: Silence) -> bool:
+        return (
+            silence.segments[-1].sample.tuning.detector in silence.convictions
+            and silence.start_us >= known_since_us
+            and all(segment.sample.alive for segment in silence.segments)
+            and not any(silence.start_us < at_us <= silence.end_us + VERDICT_SLACK_US for at_us in verdicts_us)
+        )
+
+    return [Silence(silence.segments, {}) if is_unconfirmed(silence) else silence for silence in silences]
 
 
 def _in_lab_time(view: ClusterView, periods: Sequence[Outage]) -> list[Outage]:
