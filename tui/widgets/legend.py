@@ -34,8 +34,10 @@ Legend = Mapping[str, Sequence[Symbol]]
 
 
 def symbols_from_table(table: Mapping[str, tuple[str, str, str]], meanings: Mapping[str, str]) -> list[Symbol]:
+    """Build entries from a pane's table of (glyph, ASCII glyph, style), for the keys that `meanings` has."""
     return [Symbol(table[name][0], table[name][2], meaning, table[name][1]) for name, meaning in meanings.items()]
 
 
 def node_symbol(state: str, meaning: str = "") -> Symbol:
+    """Build the entry for a node state, with its usual meaning unless another is given."""
     return Symbol(SHAPES[state][0], state, meaning or STATES[state], SHAPES[state][1])

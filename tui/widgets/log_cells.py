@@ -17,6 +17,7 @@ COMMIT_MARK = ("┃", "|")
 
 
 def term_style(term: int) -> str:
+    """Return the name of the style that colours a Raft term."""
     return f"term.{term % TERM_STYLES}"
 
 

@@ -1,4 +1,4 @@
-"""Lays out the narration below the panes."""
+"""Wraps the narration, the sentences below the panes that describe what is happening, into the rows that it has."""
 
 from __future__ import annotations
 

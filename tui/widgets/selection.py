@@ -9,6 +9,8 @@ from rich.cells import cell_len
 
 
 class Cell(NamedTuple):
+    """A position in a pane. Cells sort in reading order."""
+
     line: int
     column: int
 

@@ -22,6 +22,7 @@ def side_letter(side: int) -> str:
 
 
 def highest_term(view: ClusterView) -> int:
+    """Return the highest Raft term that any node has reported."""
     return max((node.state.term for node in view.nodes.values() if node.state is not None), default=0)
 
 

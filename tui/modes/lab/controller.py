@@ -51,6 +51,7 @@ from tui.state import PreviewLine, Prompt, UiState, hints
 LOG_PANES = frozenset({"events", "journal"})
 LOG_SCREENS = frozenset({"live", "faults"})
 PLAYBACK_PERIOD_S = 0.25
+DEBUGGER_QUERY_HINT = "To ask why, press 4 to open the timeline and start message tracing. Then type :why there."
 MENU_HINT = "Press a key to choose a fault, then edit its command. esc cancels."
 
 
@@ -315,6 +316,9 @@ class LabController(Controller):
 
     def ask(self, text: str) -> None:
         """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
+        if _is_debugger_query(text):
+            self._dashboard.say(DEBUGGER_QUERY_HINT)
+            return
         try:
             checked = check_command(text, self._roster)
         except UsageError as error:
@@ -370,6 +374,8 @@ class LabController(Controller):
         """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
             return hints("  ".join(SHELL_COMMANDS))
+        if _is_debugger_query(text):
+            return hints(DEBUGGER_QUERY_HINT)
         roster = self._roster
         offers = [line[len(text) - len(_last_word(text)) :] for line in self._completions(text)]
         lines = hints("  ".join(offers)) if offers else ()
@@ -417,6 +423,10 @@ def check_command(text: str, roster: Roster) -> CheckedCommand:
 def _confirmation_text(command: Command) -> str:
     """Return the text that confirms a command: the node names for a wipe, otherwise ""."""
     return ",".join(command.targets) if isinstance(command, Wipe) else ""
+
+
+def _is_debugger_query(text: str) -> bool:
+    return text.lower().split()[:1] == ["why"]
 
 
 def _last_word(text: str) -> str:

@@ -17,7 +17,7 @@ SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 DETECTOR_SCOPES = SCOPES | {"detector"}
 
 # Action name -> priority, for each group of the key row. Lower numbers are kept first in a narrow row.
-_FOOTER_GROUPS = (
+_FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {
         "cut": 1,
         "isolate": 5,
@@ -34,6 +34,8 @@ _FOOTER_GROUPS = (
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {"mark": 6, "inspect": 7, "detector": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
 )
+# The keys that matter more on the Gossip screen.
+_GOSSIP_PRIORITIES = {"detector": 1, "tune": 2, "rumour": 3}
 _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
@@ -654,11 +656,15 @@ MENUS: dict[str, tuple[Choice, ...]] = {
 
 
 def find_choice(menu: str, key: str) -> Choice | None:
+    """Return the entry of a fault menu that has this key, if any."""
     return next((choice for choice in MENUS[menu] if choice.key == key), None)
 
 
 def footer(ui: UiState) -> Footer:
+    """Return the key row of the current screen."""
     # A recording accepts no commands.
     hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS
+    if ui.screen == "gossip":
+        groups = tuple({name: _GOSSIP_PRIORITIES.get(name, rank) for name, rank in group.items()} for group in groups)
     return Footer(groups, hidden, {"detector": ("Phi chart",)}, always_separated=True)

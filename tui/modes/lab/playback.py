@@ -22,7 +22,7 @@ SEARCH_SLICE_S = 0.04  # the longest that a search may delay a key press
 
 
 class Search(Protocol):
-    """An incremental search of a recording."""
+    """An incremental search of a recording. `advance` searches for up to `for_s` seconds, and updates `hits`."""
 
     hits: SearchMatches
 

@@ -16,6 +16,7 @@ class Canvas:
         self._cells: list[dict[int, Span]] = [{} for _ in range(height)]
 
     def put(self, x: int, y: int, text: str, style: str) -> None:
+        """Write text from (x, y). Characters outside the canvas are dropped."""
         if 0 <= y < self.height:
             for offset, character in enumerate(text):
                 if 0 <= x + offset < self.width:
@@ -46,6 +47,7 @@ class Canvas:
                 self.put(x, y, character, style)
 
     def rows(self) -> list[Row]:
+        """Convert the grid to rows, merging adjacent cells of the same style."""
         return [self._row(cells) for cells in self._cells]
 
     def _row(self, cells: dict[int, Span]) -> Row:

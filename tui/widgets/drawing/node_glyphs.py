@@ -54,4 +54,5 @@ def state_name(node: NodeView, state: str) -> str:
 
 
 def shape(state: str, ascii: bool) -> str:
+    """Return the glyph of a node state."""
     return SHAPES[state][1 if ascii else 0]

@@ -8,6 +8,7 @@ from cluster.telemetry.view import ClusterView
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.fake_session import FakePlayback
 from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, no_leader, split_brain, up
+from tui.modes.lab.controller import DEBUGGER_QUERY_HINT
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.state import LabState
 from tui.shell.action import PAUSE_S_DEFAULT, Action
@@ -129,6 +130,14 @@ def test_key_sends_command_for_target(keys: tuple[str, ...], text: str) -> None:
 @pytest.mark.parametrize(("frozen", "text"), [(False, "freeze"), (True, "resume")])
 def test_freeze_key_toggles(frozen: bool, text: str) -> None:
     assert Bench(replace(healthy(), frozen=frozen)).press("f").sent == [text]
+
+
+def test_why_on_the_command_line_points_to_the_timeline() -> None:
+    bench = Bench()
+    bench.press("colon")
+    bench.type("Why n3 suspected")
+    dashboard = bench.press("enter")
+    assert (dashboard.sent, dashboard.said) == ([], [DEBUGGER_QUERY_HINT])
 
 
 def test_freeze_on_leader_key_cancels() -> None:

@@ -9,10 +9,13 @@ from cluster.commands.model import Cut, CutShape, Isolate, Throttle
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.faults.plan import FaultPlan, LinkFault, partition_sides
 from cluster.telemetry.view import ClusterView
+from tui.modes.lab.connectivity import SIDE_LETTERS
 from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
 
 NAMES_MAX = 12
+# The rows below a prompt. A partition with more sides than this has several of them in the last row.
+PREVIEW_ROWS = 2
 
 
 def targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
@@ -52,7 +55,8 @@ def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
         return hints(f"'any' is chosen at random when the command runs, from {' '.join(roster.running)}")
     sides = _sides_after(text, roster)
     return tuple(
-        _side_line(letter, side, roster) for letter, side in zip("ABCDEFGHIJKLMNOPQRSTUVWXYZ", sides, strict=False)
+        _side_line(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)
+        for letter, side in zip(SIDE_LETTERS, sides, strict=False)
     )
 
 
@@ -62,12 +66,15 @@ def _sides_after(text: str, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:
     return partition_sides(FaultPlan(links=links), roster.nodes)
 
 
-def _side_line(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLine:
+def _side_line(letter: str, side: Sequence[NodeId], roster: Roster, *, is_brief: bool) -> PreviewLine:
+    """Describe one side of a partition: its nodes, and whether it has a quorum. `is_brief` omits the consequence."""
     voters = [node for node in side if node in roster.voters and node in roster.running]
     names = " ".join(f"{node}{'★' if node == roster.leader else ''}" for node in side[:NAMES_MAX])
     more = f" and {len(side) - NAMES_MAX} more" if len(side) > NAMES_MAX else ""
     count = f"{len(voters)} of {len(roster.voters)} voters"
-    if len(voters) < roster.quorum:
+    if is_brief:
+        outcome = f"{count}: {'no quorum' if len(voters) < roster.quorum else 'quorum'}"
+    elif len(voters) < roster.quorum:
         outcome = f"{count}: no quorum, cannot commit"
     elif roster.leader in side:
         outcome = f"{count}: quorum, keeps its leader"

@@ -1,4 +1,4 @@
-"""The pulse line below the title: a glyph per node, the quorum status of each side, and key metrics.
+"""The cluster summary ("pulse") below the title bar: a glyph per node, each side's quorum status, and key metrics.
 
 Only voters count towards a quorum. Fifty nodes fit in 80 columns; the metrics are dropped first.
 """
@@ -20,7 +20,7 @@ SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Return the pulse line: the status and nodes of each partition side, then the metrics that fit."""
+    """Return the summary row: the status and nodes of each partition side, then the metrics that fit."""
     states = states_of(view)
     spans: list[Span] = [(" ", "")]
     for number, (side, quorum) in enumerate(

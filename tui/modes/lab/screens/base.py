@@ -1,4 +1,4 @@
-"""The bars that all lab screens share."""
+"""`LabScreen`: the base class of the lab screens, which supplies the rows above and below their panes."""
 
 from __future__ import annotations
 
@@ -10,7 +10,11 @@ from tui.state import Row, UiState
 
 
 class LabScreen(ModeScreen):
-    """A screen of the cluster view, with the lab's title, pulse, narration and status rows."""
+    """A screen that shows the cluster view.
+
+    `TITLE`, `PULSE` and `NARRATOR` name the entries of `LabMode.panes` that draw the title bar, the one-line cluster
+    summary below it, and the sentences below the panes.
+    """
 
     TITLE = "title"
     PULSE = "pulse"

@@ -20,3 +20,11 @@ def test_long_event_wraps_and_stays_at_the_bottom(height: int) -> None:
     drawn = lines(events.rows(replace(view, log=(*view.log, newest)), UiState(), 78, height))
     assert len(drawn) <= height
     assert " ".join(" ".join(drawn[-2:]).split()).endswith(LONG)
+
+
+@pytest.mark.parametrize("width", [51, 66, 78])
+def test_repeated_event_is_shown_whole_with_its_count(width: int) -> None:
+    text = "rejects pre-vote for n1 in term 2: the leader n4 is still active"
+    log = tuple(LogLine(ZERO + step * 300_000, "n2", "VOTE", text) for step in range(7))
+    shown = events.rows(replace(healthy(), log=log), UiState(), width, 10)
+    assert joined_text(shown).endswith(f"{text} ×7, for 1.8 s")

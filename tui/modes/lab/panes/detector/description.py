@@ -59,10 +59,10 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
     convicted = sorted(silence.convictions.items(), key=lambda item: item[1].silence_us)
     if not convicted:
         return f"{cause} No detector on {pair.observer} {'has convicted it yet' if is_ongoing else 'convicted it'}."
-    times = ", ".join(f"{detector} after {duration(conviction.silence_us)}" for detector, conviction in convicted)
+    times = ", ".join(f"{detector} {duration(conviction.silence_us)}" for detector, conviction in convicted)
     others = [detector for detector in DETECTOR_ORDER if detector not in silence.convictions]
-    rest = f"; not {'yet ' if is_ongoing else ''}by {listed(others)}" if others else ""
-    return f"{cause} Convicted by {times}{rest}."
+    tolerated = f" {'Still tolerated' if is_ongoing else 'Tolerated'} by {listed(others)}." if others else ""
+    return f"{cause} Time to convict: {times}.{tolerated}"
 
 
 def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
@@ -85,7 +85,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
             f"{duration(sample.mean_us)}, with a standard deviation of {duration(sample.std_us)}."
         )
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
-    lines.append(f"Silence until conviction: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}.")
+    lines.append(f"Silence that would convict it now: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}.")
     if (silence := latest_long_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))
     return [*lines, f"Settings: {tuning.describe()}."]

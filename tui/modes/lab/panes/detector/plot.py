@@ -157,7 +157,7 @@ class Plot:
         self._canvas.put(right + 1, self._bottom - self._threshold_level(self._threshold), "threshold", "title")
 
     def _draw_curve(self, levels: Sequence[int | None], glyphs: str, style: str) -> None:
-        horizontal, vertical, rise_start, rise_end, fall_start, fall_end = glyphs
+        horizontal, vertical, rise_start, rise_end, fall_start, fall_end = tuple(glyphs)
         previous: int | None = None
         for index, level in enumerate(levels):
             x = self._axis.left + index

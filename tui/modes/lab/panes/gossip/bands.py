@@ -1,5 +1,6 @@
-"""The MEMBERSHIP pane: nodes that report the same live set form a band and share a letter.
+"""The MEMBERSHIP pane: groups the nodes by their live set, which is the set of nodes that they consider alive.
 
+The nodes with the same live set are called a band, and share a letter.
 Letters are assigned by band size, so they stay stable while digests change. Nodes that cannot report have no letter.
 """
 

@@ -27,6 +27,7 @@ class PeerViews(NamedTuple):
 
     @property
     def disputed(self) -> bool:
+        """Whether some observers suspect the node while others see it as alive."""
         return bool(self.alive) and bool(self.suspect)
 
 
@@ -122,6 +123,7 @@ def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[
 
 
 def _actual_state(view: ClusterView, name: NodeId) -> str:
+    """Return a node's process state, and its side during a partition."""
     node = view.nodes[name]
     return f"{node.process}, side {side_letter(node.side)}" if is_partitioned(view) else node.process
 

@@ -22,7 +22,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import SHAPES, shape, state_name, states_of
 from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
 
-# name, width, importance (1 stays longest)
+# The heading, width and priority of each column. The highest numbers are dropped first.
 COLUMNS = (
     ("term", 5, 1),
     ("commit", 8, 2),

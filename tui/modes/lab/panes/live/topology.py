@@ -17,7 +17,7 @@ from tui.widgets.drawing.canvas import Canvas, Place
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import fit, packed
 
-LINKED_NODES_MAX = 16  # more nodes than this, and the lines hide the nodes
+LINKED_NODES_MAX = 16  # with more nodes, the link lines would hide them
 ONE_WAY_MAX = 3
 MARGIN_CELLS = 3
 
@@ -149,7 +149,7 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
         why = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.why
         if (
             len(shown) > 2 and len(head) + len(status) > right - left
-        ):  # the pulse line and the node table name the status
+        ):  # the summary row and the node table name the status
             canvas.put(left, 0, head if len(head) <= right - left + 1 else letter, style)
             free = right
             continue

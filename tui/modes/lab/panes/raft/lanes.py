@@ -1,9 +1,9 @@
-"""The RAFT LOGS pane: a lane per voter and a cell per entry, showing the last digit of the entry's term.
+"""The RAFT LOGS pane: a row ("lane") per voter and a cell per entry, showing the last digit of the entry's term.
 
 Invariants:
 - A column is the same log index in every lane, up to that lane's commit mark, which takes one cell.
 - `!` marks only entries that conflict with the current leader's log.
-- `ui.scroll` counts entries back from the newest. The window moves in steps of ten, so growing lanes stay still.
+- `ui.scroll` counts entries back from the newest. The window moves in steps of ten, so growing lanes do not jitter.
 """
 
 from __future__ import annotations

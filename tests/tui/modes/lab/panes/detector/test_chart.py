@@ -70,10 +70,10 @@ def test_plain_text_has_the_values_of_the_chart() -> None:
         "n1 suspects n2: phi is 99.9 and the threshold is 8.",
         "The last heartbeat arrived 3.0 seconds ago. The mean interval is 100 milliseconds, "
         "with a standard deviation of 10 milliseconds.",
-        "Silence until conviction: akka 406 milliseconds, normal 418 milliseconds, timeout 1.0 seconds, "
+        "Silence that would convict it now: akka 406 milliseconds, normal 418 milliseconds, timeout 1.0 seconds, "
         "cassandra 1.8 seconds.",
-        "n2 is paused and has been silent for 3.0 seconds. Convicted by akka after 406 milliseconds, "
-        "normal after 418 milliseconds, timeout after 1.0 seconds, cassandra after 1.8 seconds.",
+        "n2 is paused and has been silent for 3.0 seconds. Time to convict: akka 406 milliseconds, "
+        "normal 418 milliseconds, timeout 1.0 seconds, cassandra 1.8 seconds.",
         "Settings: detector akka, threshold 8, acceptable-pause 150 milliseconds, timeout 1 second, fanout 3, "
         "interval 100 milliseconds.",
     ]
