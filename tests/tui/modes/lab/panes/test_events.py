@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.tui.row_text import lines
+from cluster.telemetry.view import LogLine
+from tests.tui.row_text import joined_text, lines
+from tests.tui.sample_raft_gossip import ZERO, healthy
 from tests.tui.sample_views import split_brain
 from tui.modes.lab.panes import events
 from tui.state import UiState

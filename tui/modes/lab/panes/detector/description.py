@@ -85,7 +85,9 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
             f"{duration(sample.mean_us)}, with a standard deviation of {duration(sample.std_us)}."
         )
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
-    lines.append(f"Silence that would convict it now: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}.")
+    lines.append(
+        f"Silence that would convict it now: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
+    )
     if (silence := latest_long_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))
     return [*lines, f"Settings: {tuning.describe()}."]
