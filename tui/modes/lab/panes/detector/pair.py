@@ -10,7 +10,7 @@ from typing import NamedTuple
 from cluster.core.types import SECOND, Micros, NodeId, sorted_by_number
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.memoize import memoize_last
-from cluster.telemetry.view import ClusterView, Partition
+from cluster.telemetry.view import ClusterView, Connectivity
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 
@@ -94,7 +94,7 @@ def _partition_pairs(view: ClusterView) -> list[_OutagePair]:
     return []
 
 
-def _separated_pair(view: ClusterView, partition: Partition) -> NodePair | None:
+def _separated_pair(view: ClusterView, partition: Connectivity) -> NodePair | None:
     """Return an observer and a peer whose heartbeats cannot reach it, preferring an observer on the largest side."""
     sides = [known for side in partition.sides if (known := [node for node in side if node in view.nodes])]
     if len(sides) > 1:
