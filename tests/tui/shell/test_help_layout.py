@@ -21,7 +21,7 @@ from tui.widgets.themes import THEMES, ThemeStyles
 GOLDEN = Path(__file__).parents[1] / "golden"
 ALL_SCREENS = sorted(screen for mode in MODES.modes for screen in mode.screens)
 # Frames, punctuation, arrows in text, and bar charts.
-SELF_EXPLANATORY = set("╭╮╰╯─│╷┄╱·…–—“”×±≥≤µ←→↑↓⇧◀▁▂▃▄▅▆▇█▀▔▏▎▍▌▋▊▉")
+SELF_EXPLANATORY = set("┤┬−╭╮╰╯─│╷┄╱·…–—“”×±≥≤µ←→↑↓⇧◀▁▂▃▄▅▆▇█▀▔▏▎▍▌▋▊▉")
 
 
 def legend_of(ui: UiState) -> Legend:

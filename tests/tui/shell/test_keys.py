@@ -76,4 +76,4 @@ def test_observer_has_no_key_that_sends_a_command(ui: UiState) -> None:
 
 def test_each_screen_has_a_digit_and_other_digits_are_unbound() -> None:
     assert {digit: MODES.for_key(digit, ARMED).name for digit in SCREENS} == SCREENS  # type: ignore[union-attr]
-    assert [MODES.for_key(digit, ARMED) for digit in "0789"] == [None] * 4
+    assert [MODES.for_key(digit, ARMED) for digit in "089"] == [None] * 3

@@ -104,7 +104,8 @@ LEGENDS: dict[str, Legend] = {
     },
     "detector": {
         "Phi chart": [
-            Symbol("━", "detector.akka", "φ of the deciding detector, and of the others during a long silence", "#"),
+            Symbol("┏━┓", "detector.akka", "φ of the deciding detector", "#"),
+            Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, during a long silence", ".-'"),
             Symbol("╍", "text", "threshold. The fixed timeout is scaled to reach it on expiry."),
             Symbol("•", "text", "heartbeat arrival", "*"),
             Symbol("~", "text", "mean interval between heartbeats"),

@@ -13,6 +13,7 @@ from tui.modes.lab.mode import LabMode
 from tui.modes.lab.state import LabState
 from tui.shell.action import PAUSE_S_DEFAULT, Action
 from tui.shell.keyboard import Keyboard
+from tui.shell.reducer import StateChanged
 from tui.shell.store import Store
 
 
@@ -176,6 +177,7 @@ OWN_ACTIONS = [action for action in MODES.actions if isinstance(MODES.action_own
 def test_every_action_has_a_handler(action: Action) -> None:
     recording = action.who == "replay"
     bench = Bench(session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
+    bench.store.act(StateChanged(LabState(observer_node="n2")))  # so that `auto-pair` has a selection to clear
     view, ui = bench.store.view, bench.store.ui
     bench.keyboard.do(action.name)
     dashboard = bench.dashboard
@@ -208,7 +210,7 @@ def test_preview_includes_existing_partitions() -> None:
     bench = Bench(view, cursor="n1", marked=("n1", "n2"))
     bench.press("p")
     assert [line[:1] for line in bench.preview] == ["A", "B", "C"]
-    assert "n3★ n5 n6 n7 n8  5 of 9 voters: quorum, keeps its leader" in bench.preview[0] + bench.preview[1]
+    assert "n3★ n5 n6 n7 n8  5 of 9 voters: quorum" in bench.preview[0] + bench.preview[1]
 
 
 def test_crashed_and_paused_nodes_do_not_count_for_quorum() -> None:

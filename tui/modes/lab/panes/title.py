@@ -20,7 +20,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     right = tab_spans(ui, width)
     separator = " │ " if not ui.ascii else " | "
     free_cells = width - width_of(right) - 1 + len(separator)  # the first part has no separator
-    shown = _fit_parts(_parts(view, ui), free_cells - width_of(left), len(separator))
+    parts = _parts(view, ui)
+    essential = [part for part in parts if part[0] <= ESSENTIAL_PRIORITY]
+    needed_cells = sum(len(separator) + width_of(part[2:][0]) for part in essential)
+    if free_cells - width_of(left) < needed_cells < free_cells:
+        left = left[:1]  # leave out the logo, if every essential part then fits in its long form
+    shown = _fit_parts(parts, free_cells - width_of(left), len(separator))
     for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
         left += [(separator, "line"), *spans] if number else spans
     gap = max(1, width - width_of(left) - width_of(right))

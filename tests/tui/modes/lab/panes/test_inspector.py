@@ -92,7 +92,7 @@ def test_related_events_are_listed_newest_first() -> None:
     rows = inspector.rows(sample.split_brain(), ui_state(cursor="n4"), 200, 400)
     text = lines(rows)
     start = next(place for place, line in enumerate(text) if line.startswith("events, newest first"))
-    times, kinds = zip(*(line.split()[:2] for line in text[start + 1 :]), strict=True)
+    times, kinds = zip(*(line.split()[:2] for line in text[start + 1 :] if line[0] != " "), strict=True)
     assert list(times) == sorted(times, reverse=True)
     assert {"VOTE", "LEADER", "FAULT", "UP"} <= set(kinds)
 

@@ -19,7 +19,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading and the nodes that fit, including the selected peer, followed by the statistics."""
     pair = selected_pair(view, ui)
     if pair is None:
-        return fit([[(" no peers", "dim")]], width, height)
+        return fit([[(" no peers", "dim")]], width, height, ascii=ui.ascii)
     observer = view.nodes[pair.observer]
     report = observer.state if observer.process == "up" else None
     beliefs = {belief.node: belief for belief in report.beliefs} if report is not None else {}

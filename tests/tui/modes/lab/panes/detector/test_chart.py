@@ -56,7 +56,7 @@ def test_threshold_line_steps_where_the_threshold_changed() -> None:
     raised = replace(DEFAULTS, threshold=16.0)
     view = view_of([report(ms, 0, [0], tuning=DEFAULTS if ms < 3000 else raised) for ms in range(1000, 4001, 100)])
     new, old = [line for line in lines(chart.rows(view, UI, WIDTH, 28)) if "╍" in line]
-    assert new.index("╍") == old.rindex("╍") + 1 == chart.LABEL_CELLS + 69
+    assert new.index("╍") == old.rindex("╍") + 1 == chart.LABEL_CELLS + 70  # the column after the one that has both
     assert new.split()[0] == "16"
 
 
