@@ -1,6 +1,6 @@
 """Checks the gossip and failure detector invariants of a simulated run.
 
-Invariant: checking schedules no event and does not depend on a listener, so it changes neither steps nor trace hash.
+Invariant: checking does not depend on a listener, and changes neither the steps nor the trace hash of a passing run.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from cluster.check.invariants import GOSSIP_MONITORS, Monitors
 from cluster.check.invariants.gossip_convergence import GossipConvergence
 from cluster.check.invariants.gossip_sample import GossipSample, build_gossip_sample
+from cluster.check.violation import Violation
 from cluster.core.types import Micros
 from cluster.sim.run_checker import ViolationFound
 from cluster.telemetry.events import Belief, Event
@@ -38,9 +39,14 @@ class GossipChecker:
         return {monitor.name: monitor.checked for monitor in self._monitors.monitors}
 
     def check_event(self, event: Event | GossipSample) -> None:
+        """Feed an event to the monitors. A violation between steps gets its own step, which the debugger needs."""
         violations = self._monitors.feed(event)
-        if violations:
-            raise ViolationFound(violations[0])
+        if not violations:
+            return
+        if self._world.is_in_step:
+            _raise_violation(violations[0])
+        else:
+            self._world.later(0, _raise_violation, violations[0])
 
     def check_host(self, host: Host) -> None:
         """Check the state of a running node."""
@@ -83,3 +89,7 @@ class GossipChecker:
         return build_gossip_sample(
             host.node, self._world.now, host.epoch, gossip.rounds, replica.gossip_status(), beliefs
         )
+
+
+def _raise_violation(violation: Violation) -> None:
+    raise ViolationFound(violation)

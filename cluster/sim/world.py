@@ -59,6 +59,7 @@ class World:
     Attributes:
         heap: The event queue, with items (time, sequence number, callback, argument).
         order: The last sequence number. Increment it before every push. It also serves as the id of a message.
+        is_in_step: False between steps, which is when overrides and the final heal are applied.
         trace: The running hash of all node inputs. The debugger's trace is in `turn_recorder`.
         leases: The active faults. A lease is a fault with an owner and an expiry time.
         script_run: The running user script, if there is one.
@@ -73,6 +74,7 @@ class World:
         self.policy = build_policy(setup, environment)
         self.now: Micros = 0
         self.order = 0
+        self.is_in_step = False
         self.heap: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
         self.steps = self.messages = self.client_messages = self.heartbeats = self.gossip = 0
         self.network_rng = SeededRng(setup.seed, "network")
@@ -123,6 +125,7 @@ class World:
         pop = heappop
         limit = self.steps + steps
         done = self.steps
+        self.is_in_step = True
         try:
             while done < limit and heap:
                 self.now, _, callback, argument = pop(heap)
@@ -134,6 +137,7 @@ class World:
             raise ViolationFound(Violation("what a disk holds can be read back", self.now, str(error))) from error
         finally:
             self.steps = done
+            self.is_in_step = False
 
     def run_until(self, condition: Callable[[], bool], steps_max: int) -> bool:
         """Run until `condition()` is true. Return False if it is still false after `steps_max` steps."""
@@ -333,9 +337,9 @@ class World:
     def _release_pauses(self, crashed: tuple[NodeId, ...]) -> None:
         ended, narrowed = self.leases.release(model.Pause, crashed)
         for lease in ended:
-            self.checker.emit(FaultEnded(self.now, lease.id, ENDED_BY_CRASH, ""))
+            self.checker.emit(self.record_event(FaultEnded(self.now, lease.id, ENDED_BY_CRASH, "")))
         for lease in narrowed:
-            self.checker.emit(_fault_began_event(lease, self.now))
+            self.checker.emit(self.record_event(_fault_began_event(lease, self.now)))
 
     def start_repetition(self, every: model.Every, roster: Roster, client_name: str) -> Lease:
         """Grant the lease of an `every`. The script runs its command and ends it when it is due."""

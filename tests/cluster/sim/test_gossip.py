@@ -11,6 +11,7 @@ from cluster.core.errors import UsageError
 from cluster.core.gossip.machine import Gossip
 from cluster.core.types import MS
 from cluster.sim.blame import find_culprit_step
+from cluster.sim.debugger import Debugger
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.script_run import checked_script_lines
@@ -131,8 +132,17 @@ def test_repro_passes_without_its_bug(bug):
 
 
 def test_blame_finds_the_restart_that_reused_the_generation():
-    repro = CORPUS["reuse_generation"]
-    assert find_culprit_step(repro.setup, repro.monitor, repro.at_step).step == repro.at_step
+    setup = replace(CALM, steps=1_000, mistakes=("reuse_generation",), schedule=("at 0.5 crash n1 for 100ms",))
+    outcome = run(setup)
+    assert find_culprit_step(setup, outcome.violation.light, outcome.at_step).step == outcome.at_step
+
+
+@pytest.mark.parametrize(("bug", "fault"), [("reuse_generation", "crash"), ("ignore_local_pause", "pause")])
+def test_debugger_reaches_a_violation_that_the_final_heal_causes(bug, fault):
+    setup = replace(CALM, steps=1_000, mistakes=(bug,), schedule=(f"at 0.5 {fault} n1 for 60s",))
+    outcome = run(setup)
+    assert outcome.at_step > setup.steps
+    assert Debugger(setup, None).answer("why violation").step == outcome.at_step
 
 
 def test_sim_reports_the_seeds_that_exercised_each_invariant(capsys):
