@@ -87,21 +87,23 @@ class Environment:
 # ---- inspecting the environment --------------------------------------------------------------------------------------
 
 
-def is_ready(env: Environment, asked_python: str) -> bool:
+def is_ready(env: Environment, requested_python: str) -> bool:
     """Return whether the environment is complete and up to date. This must match `ready` in the start script."""
     stamp = env.stamp(env.kind)
     if env.unfinished.exists() or not os.access(env.python, os.X_OK):
         return False
     if not stamp.is_file() or stamp.read_bytes() != env.requirements.read_bytes():
         return False
-    return not asked_python or (env.made_with.is_file() and env.made_with.read_text().rstrip("\n") == asked_python)
+    return not requested_python or (
+        env.made_with.is_file() and env.made_with.read_text().rstrip("\n") == requested_python
+    )
 
 
-def is_usable(env: Environment, asked_python: str) -> bool:
+def is_usable(env: Environment, requested_python: str) -> bool:
     """Return whether the existing environment can be updated instead of recreated."""
     if env.unfinished.exists() or not os.access(env.python, os.X_OK):
         return False
-    if asked_python and env.python.resolve() != Path(sys.executable).resolve():
+    if requested_python and env.python.resolve() != Path(sys.executable).resolve():
         return False
     # After an upgrade of the system's python3, the interpreter looks for packages in a directory that does not exist.
     probe = (
@@ -176,7 +178,7 @@ def install(env: Environment, lock: int) -> list[str]:
             failed = outcome
     if failed.is_harmless:
         env.unfinished.unlink()
-    raise BootstrapError(f"{failed.meaning} (details: {env.log})")
+    raise BootstrapError(f"{failed.message} (details: {env.log})")
 
 
 @dataclass(frozen=True)
@@ -244,24 +246,24 @@ def precompile_bytecode(env: Environment) -> Iterator[None]:
             [env.python, "-P", *arguments], stdin=quiet, stdout=quiet, stderr=quiet, cwd=CHECKOUT, env=environ
         )
 
-    ours = begin("-m", "compileall", "-q", "cluster", "scenarios", "tui")
+    compiler = begin("-m", "compileall", "-q", "cluster", "scenarios", "tui")
     try:
         yield
         begin("-c", f"import {', '.join(STARTUP_MODULES)}").wait()
     except BaseException:
-        ours.kill()
+        compiler.kill()
         raise
     finally:
-        ours.wait()
+        compiler.wait()
 
 
-def prepare(env: Environment, asked_python: str) -> None:
+def prepare(env: Environment, requested_python: str) -> None:
     """Create, repair or update the environment so that it matches its requirements."""
     with build_lock(env) as lock:
-        if is_ready(env, asked_python):
+        if is_ready(env, requested_python):
             return  # a concurrent start has built it
         log_status(f"preparing {display_path(env.venv)} (first run, up to 20 s; longer on a busy machine) ...")
-        if not is_usable(env, asked_python):
+        if not is_usable(env, requested_python):
             remove(env)
             create(env)
         env.unfinished.touch()
@@ -272,7 +274,7 @@ def prepare(env: Environment, asked_python: str) -> None:
             env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
             names = ", ".join(left_out)
             log_status(f"no locked wheel of {names} for this platform; continuing without (see ./faultline doctor)")
-        env.made_with.write_text(f"{asked_python}\n")
+        env.made_with.write_text(f"{requested_python}\n")
         # The development requirements include the runtime requirements.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):
             shutil.copyfile(CHECKOUT / "requirements" / f"{kind}.txt", env.stamp(kind))
@@ -288,8 +290,8 @@ def main(argv: Sequence[str]) -> int:
     env = Environment(kind=argv[1], venv=Path(argv[2]))
     try:
         prepare(env, os.environ.get("FAULTLINE_PYTHON", ""))
-    except BootstrapError as trouble:
-        log_status(str(trouble))
+    except BootstrapError as error:
+        log_status(str(error))
         return EXIT_ENVIRONMENT
     except OSError as error:
         log_status(f"cannot prepare {env.venv}: {error}")

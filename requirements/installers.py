@@ -73,12 +73,12 @@ class Diagnosis:
     """Why an installer failed.
 
     Attributes:
-        meaning: The one-line message for the user.
+        message: The one-line message for the user.
         is_harmless: The environment is unchanged, because installers download everything before they install.
         is_missing_wheel: A package has no locked wheel for this Python and platform.
     """
 
-    meaning: str
+    message: str
     is_harmless: bool = False
     is_missing_wheel: bool = False
 
@@ -252,7 +252,7 @@ def diagnose(output: str) -> Diagnosis:
         if re.search(pattern, text, re.IGNORECASE):
             package = re.search(r"(?:found for|because) ([\w.-]+)==", text, re.IGNORECASE)
             return replace(
-                diagnosis, meaning=diagnosis.meaning.format(package=package[1] if package else "a locked package")
+                diagnosis, message=diagnosis.message.format(package=package[1] if package else "a locked package")
             )
     return Diagnosis(f"the packages could not be installed: {last_line(text)}")
 

@@ -1,7 +1,8 @@
 """The dashboard's Textual app: displays the events of one session and sends the user's commands to it.
 
 Invariants:
-- Data flows one way: session → store → frame clock → selectors → panes. Keys flow back as commands.
+- Data flows one way: events go from the session into the store, and each frame computes the panes' rows from the
+  store. Keys flow back to the session as commands.
 - A failure in the UI does not affect the cluster. The terminal is restored, and the error is printed on exit.
 - Only visible panes are computed.
 """
@@ -58,8 +59,8 @@ class DashboardOptions(NamedTuple):
 
     Attributes:
         modes: Additional modes, and configured instances of built-in ones.
-        begin: Called with the app once its first screen is shown.
-        kept: The directory for the dashboard's own files, or None to write none.
+        on_start: Called with the app once its first screen is shown.
+        state_dir: The directory for the dashboard's own files, or None to write none.
         config: The user's settings.
     """
 
@@ -108,7 +109,7 @@ class FaultlineApp(App[None]):
         self.context = Context(self.store, self, session, self.modes)
         self.keyboard = Keyboard(self.context)
         self._suspender = Suspender(self, session, self._resync)
-        self._leaving = QuitHandler(self, at_once=config.of("quit") == "at-once")
+        self._quit_handler = QuitHandler(self, at_once=config.of("quit") == "at-once")
         self.takes_mouse = config.of("mouse") == "on"
         command = config.of("clipboard")
         self._system_clipboard = Clipboard(self, options.kept, None if command == OSC52 else command)
@@ -136,13 +137,13 @@ class FaultlineApp(App[None]):
         if isinstance(self._motion, ReducedMotion):
             self.animation_level = "none"
         self.store.listen(self.request_frame)
-        self.store.listen(self._leaving.poll)
+        self.store.listen(self._quit_handler.poll)
         self.app_resume_signal.subscribe(self, lambda _: self._suspender.resume())
         self.theme_changed_signal.subscribe(self, lambda _: self._restyle())
         await self._show_screen()
         self.run_worker(self._follow_session(), name="session", exit_on_error=False)
-        for complaint in self._options.config.complaints:
-            self.say(complaint, bad=True)
+        for warning in self._options.config.complaints:
+            self.say(warning, bad=True)
         if self._options.begin is not None:
             self._options.begin(self)
         self.context.start()
@@ -156,10 +157,10 @@ class FaultlineApp(App[None]):
         """Apply the session's events to the store and show command responses, until the session ends."""
         try:
             async for batch in self._session.events():
-                answers = self.store.feed(batch)
+                responses = self.store.feed(batch)
                 if self._clock is not None and any(is_key_result(event) for event in batch):
                     self._clock.request_for_response(news=any(is_new_leader(event) for event in batch))
-                for answer in answers:
+                for answer in responses:
                     self.clear_notifications()  # the previous command's toast is out of date
                     if not answer.ok:
                         self.say(answer.answer or f"{answer.text} was rejected", bad=True)
@@ -198,13 +199,13 @@ class FaultlineApp(App[None]):
             return  # shutting down: the screens are gone and must not be recreated
         view = self.store.view
         ui = self.store.ui
-        if ui.screen != self._current_name() and self._can_switch_screen:
+        if ui.screen != self._current_screen_name() and self._can_switch_screen:
             self.run_worker(self._show_screen(), name="screen", exclusive=True, group="screen")
             return
         for screen in self.screen_stack:
             if isinstance(screen, ModeScreen):
                 shown = view if screen.VIEW is None else self.store.get(screen.VIEW)
-                controller = self.context.controller_of(self.modes.screen_owner(self._current_name()))
+                controller = self.context.controller_of(self.modes.screen_owner(self._current_screen_name()))
                 screen.repaint(shown, ui, controller.position())
             elif isinstance(screen, Overlay):
                 screen.repaint(view, ui)
@@ -218,13 +219,13 @@ class FaultlineApp(App[None]):
         chosen = (pane.chosen_cell() for name in named for pane in self.row_panes(name))
         self.cursor_position = next(filter(None, chosen), self.cursor_position)
 
-    def _current_name(self) -> str:
+    def _current_screen_name(self) -> str:
         return next((name for name, screen in self._screens.items() if screen in self.screen_stack), "")
 
     @property
     def _can_switch_screen(self) -> bool:
         """Whether no dialog is open. Switching screens would replace the dialog."""
-        return not self._current_name() or isinstance(self.screen, ModeScreen)
+        return not self._current_screen_name() or isinstance(self.screen, ModeScreen)
 
     async def _show_screen(self) -> None:
         """Switch to the screen that the UI state names. Screens are created on first use and cached."""
@@ -234,13 +235,13 @@ class FaultlineApp(App[None]):
         if name not in self._screens:
             self._screens[name] = self.modes.load_screen(name)(self._sheet, self.painter)
             self.install_screen(self._screens[name], name)
-        if self._current_name():
+        if self._current_screen_name():
             await self.switch_screen(name)
         else:
             await self.push_screen(name)
-        self._request_frame_at_once()
+        self._request_immediate_frame()
 
-    def _request_frame_at_once(self) -> None:
+    def _request_immediate_frame(self) -> None:
         if self._clock is not None:
             self._clock.request(by_hand=True)
 
@@ -249,7 +250,7 @@ class FaultlineApp(App[None]):
         for screen in {*self._screens.values(), *(s for s in self.screen_stack if isinstance(s, Overlay))}:
             if isinstance(screen, ModeScreen | Overlay) and screen.is_mounted:
                 screen.restyle(self._sheet)
-        self._request_frame_at_once()
+        self._request_immediate_frame()
 
     def on_app_focus(self, event: events.AppFocus) -> None:
         if self._clock is not None:
@@ -267,16 +268,16 @@ class FaultlineApp(App[None]):
         elif not redirect_to_overlay(self.screen, message):
             self._copying.clear_selection()
             if self.keyboard.press(message.key, message.character):
-                self._request_frame_at_once()
+                self._request_immediate_frame()
 
     def on_row_pane_resized(self, message: RowPane.Resized) -> None:
-        self._request_frame_at_once()
+        self._request_immediate_frame()
 
     def on_row_pane_clicked(self, message: RowPane.Clicked) -> None:
         screen = self._screens.get(self.store.ui.screen)
         if screen is not None and self.screen is screen:
             handle_click(message, screen, self.context, self.keyboard)
-        self._request_frame_at_once()
+        self._request_immediate_frame()
 
     def on_overlay_copied(self, message: Overlay.Copied) -> None:
         self._system_clipboard.copy(message.text)
@@ -286,12 +287,12 @@ class FaultlineApp(App[None]):
 
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
         self.keyboard.scroll(message.lines)
-        self._request_frame_at_once()
+        self._request_immediate_frame()
 
     def on_overlay_turned(self, message: Overlay.Turned) -> None:
         if message.by:
             self.context.current.turn_overlay(message.by)
-        self._request_frame_at_once()
+        self._request_immediate_frame()
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
 
@@ -344,7 +345,7 @@ class FaultlineApp(App[None]):
                 self._theming.open_picker()
             case _:
                 self.push_screen(self.modes.load_overlay(what)(self._sheet, self.painter, *arguments))
-                self._request_frame_at_once()
+                self._request_immediate_frame()
 
     def begin(self, work: Coroutine[Any, Any, None], name: str) -> None:
         """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
@@ -372,7 +373,7 @@ class FaultlineApp(App[None]):
 
     def leave(self) -> None:
         """Quit, after confirmation if that would stop a lab or a run."""
-        self._leaving.begin()
+        self._quit_handler.begin()
 
     def action_help_quit(self) -> None:
         """Handle ctrl+c on any screen: copy the selected text if there is any, otherwise quit."""

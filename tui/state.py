@@ -64,10 +64,10 @@ class Prompt(msgspec.Struct, frozen=True):
     """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
     Attributes:
-        verb: Selects the handler in `Controller.prompts`. "/" and verbs that end in ":" take a line of text.
+        kind: Selects the handler in `Controller.prompts`. "/" and kinds that end in ":" take a line of text.
         preview: The effect of the current input, or its possible completions.
-        at: The caret's index in `value`, or -1 for the end.
-        recalled: How many entries back in the history the line came from, or 0 for a new line.
+        caret_index: The caret's index in `value`, or -1 for the end.
+        history_offset: How many entries back in the history the line came from, or 0 for a new line.
     """
 
     verb: str
@@ -117,15 +117,16 @@ class UiState(msgspec.Struct, frozen=True):
     Attributes:
         screen: The name of the current screen, which also determines the current mode.
         pane: The focused pane, from 1.
+        scroll: How many lines the focused pane is scrolled up from its end.
         follow: Whether logs follow their newest line.
         armed: Whether keys may inject faults.
         pressed: The most recent keys with their labels, in presentation mode.
         mode: The kind of session: "LIVE" or "REPLAY". `speed` and `paused` apply to a replay.
-        last: The last command and its response.
-        lab: Whether the session has a lab or a recording of one.
+        status: The last command and its response.
+        has_lab: Whether the session has a lab or a recording of one.
         waiting: A short label for background work that waits for the user, or "". Title bars show it as a badge.
-        newcomer: Whether the user has never sent a command.
-        past: The command history, oldest first.
+        is_new_user: Whether the user has never sent a command.
+        history: The command history, oldest first.
         records: The modes' states. Use `of`, `updated` and `changed` to access them.
     """
 

@@ -8,7 +8,7 @@ operation completes as `ok`, `fail` (no effect) or `info` (*indeterminate*: it m
 never). A *position* is an index in the history. A read *observes* the value that it returns, and a compare-and-set
 (CAS) the value that it expects. A *mutation* is a write, CAS or append.
 
-Common names: `f` is the operation's function (read, write, cas or append), `place` is a position, `starts` are the
-candidate initial values of a key, and `grows` means that the key has appends. The *culprit* is the operation that
-cannot be linearized.
+A *model* defines which operations a key supports. The *state* of a key is its current value, or None if it is
+*absent*. The *culprit* is the operation that cannot be linearized. In code, `f` is an operation's function (read,
+write, cas or append), as in Jepsen.
 """

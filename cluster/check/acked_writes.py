@@ -21,12 +21,13 @@ class AckedCount(msgspec.Struct, frozen=True):
         acked: The number of slots with an acknowledged write.
         lost: How many of those are missing or hold an older number.
         examples: Descriptions of the first few losses.
+        first_lost: The key, the acknowledged number and the number found, for the first loss.
     """
 
     acked: int
     lost: int
     examples: tuple[str, ...]
-    first_lost: tuple[str, int, int | None] | None = None  # key, acknowledged value, present value
+    first_lost: tuple[str, int, int | None] | None = None
 
 
 def count_acked(acknowledged: Mapping[str, int], found: Mapping[str, int | None]) -> AckedCount:

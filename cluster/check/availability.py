@@ -25,6 +25,8 @@ OUTAGES_MAX = 1_000
 
 
 class Outage(msgspec.Struct, frozen=True):
+    """A period in which no client operation succeeded."""
+
     begin_us: Micros
     end_us: Micros
 

@@ -1,8 +1,10 @@
 """Searches for one linearization of a *burst*: a highly concurrent section of a register's history.
 
-When many compare-and-sets overlap, tracking every configuration is infeasible, but finding one linearization is
-usually easy. This module supplies the register's state graph and heuristics for `search` (Wing & Gong 1993, with Lowe's
-memoization). An exhausted budget raises `SearchLimitExceeded`; it never produces a verdict.
+The online checker normally tracks every configuration that a history allows (see `register`). When many
+compare-and-sets overlap, that is infeasible, but finding one linearization is usually easy. This module supplies the
+register's state graph and heuristics for `search` (Wing & Gong 1993, with Lowe's memoization).
+
+A search that reaches its step limit raises `SearchLimitExceeded`, and never produces a verdict.
 """
 
 from __future__ import annotations
@@ -25,28 +27,29 @@ Node = tuple[int, Value, int]
 class Burst:
     """The state graph of one burst.
 
-    `pending` are the operations that were pending when the burst started; the masks in `starts` use their bits.
+    `starts` are the configurations before the burst. `pending` are the operations that were pending at that point,
+    and the masks in `starts` use their bits. `events` are the invocations and completions of the burst.
     """
 
     def __init__(
-        self, starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], effort: StepCounter
+        self, starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
     ) -> None:
         self._starts = list(starts)
-        self._effort = effort
+        self._step_counter = step_counter
         self._ops = list(pending)
-        begun = dict.fromkeys(pending, -1)
+        invoked_at = dict.fromkeys(pending, -1)
         self._returned_at = dict.fromkeys(pending, NEVER)
         for at, (kind, op) in enumerate(events):
             if kind == "invoke":
                 self._ops.append(op)
-                begun[op], self._returned_at[op] = at, NEVER
+                invoked_at[op], self._returned_at[op] = at, NEVER
             elif kind == "ok":
                 self._returned_at[op] = at
         failed = {op for kind, op in events if kind == "fail"}
         # A read without a result constrains nothing, and a failed operation cannot take effect.
         self._ops = [op for op in self._ops if op not in failed and (op.f != "read" or self._returned_at[op] != NEVER)]
         self._bit = {op: 1 << number for number, op in enumerate(self._ops)}
-        self._invoked_at = [begun[op] for op in self._ops]
+        self._invoked_at = [invoked_at[op] for op in self._ops]
         self._required_completions = sorted(
             (self._returned_at[op], self._bit[op]) for op in self._ops if self._returned_at[op] != NEVER
         )
@@ -69,7 +72,7 @@ class Burst:
             return False
         search = Search(self, starts)
         result = search.advance(BUDGET_STEPS)
-        self._effort.steps += search.steps
+        self._step_counter.steps += search.steps
         if result is None:
             raise SearchLimitExceeded(f"a burst of concurrent operations needs more than {BUDGET_STEPS} search steps")
         return result
@@ -81,8 +84,8 @@ class Burst:
         while True:
             limit = self._next_completion(done)
             before = done
-            for begun, bit in reads:
-                if begun < limit:
+            for invoked_at, bit in reads:
+                if invoked_at < limit:
                     done |= bit
             if done == before:
                 return done, state, maybe_hidden & ~done
@@ -116,7 +119,7 @@ class Burst:
 
     def _next_completion(self, done: int) -> int:
         """Return the position of the first completion not yet linearized. Later invocations are not eligible."""
-        return next((ended for ended, bit in self._required_completions if not done & bit), NEVER)
+        return next((returned_at for returned_at, bit in self._required_completions if not done & bit), NEVER)
 
     def successors(self, node: Node) -> list[Node]:
         """Return the successors of a node. The most promising one is last, so the search pops it first."""
@@ -128,25 +131,25 @@ class Burst:
             bit = 1 << number
             if done & bit or op.f == "read" or self._invoked_at[number] >= limit:
                 continue
-            ended = self._returned_at[op]
+            returned_at = self._returned_at[op]
             useful = op.value in wanted
             after = (done | bit, op.value, maybe_hidden & ~bit)
             rank = 4  # lower ranks are tried first
             if op.f == "cas":
                 if op.expect == state:
-                    if ended != NEVER:
+                    if returned_at != NEVER:
                         rank = 0
                     elif useful:
                         rank = 1
-                    ranked.append((rank, ended, after))
+                    ranked.append((rank, returned_at, after))
                 continue
             if useful:
                 rank = 2
-            elif ended != NEVER:
+            elif returned_at != NEVER:
                 rank = 3
-            ranked.append((rank, ended, after))
+            ranked.append((rank, returned_at, after))
             if maybe_hidden & bit:
-                ranked.append((5, ended, self._with_hidden_write(done, state, maybe_hidden, op, bit)))
+                ranked.append((5, returned_at, self._with_hidden_write(done, state, maybe_hidden, op, bit)))
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
 
@@ -168,19 +171,20 @@ class Burst:
         return wanted
 
     def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> Node:
+        """Linearize a write, and the pending reads of its value, just before the last write."""
         linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
         return done | linearized, state, maybe_hidden & ~linearized
 
 
 def is_burst_linearizable(
-    starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], effort: StepCounter
+    starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
 ) -> bool:
     """Return whether the burst is linearizable from one of `starts`. Raise `SearchLimitExceeded`."""
-    return Burst(starts, pending, events, effort).is_linearizable()
+    return Burst(starts, pending, events, step_counter).is_linearizable()
 
 
 def find_first_violation(
-    starts: Sequence[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], effort: StepCounter
+    starts: Sequence[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
 ) -> int:
     """Return the index of the event that ends the shortest non-linearizable prefix.
 
@@ -188,7 +192,7 @@ def find_first_violation(
     """
     return (
         find_shortest_failing_prefix(
-            len(events), lambda length: is_burst_linearizable(starts, pending, events[:length], effort)
+            len(events), lambda length: is_burst_linearizable(starts, pending, events[:length], step_counter)
         )
         - 1
     )

@@ -1,6 +1,10 @@
-"""Bit operations on a register configuration, `(state, done, maybe_hidden)`.
+"""Bit operations on the configurations that `register` tracks.
 
-Each mask has one bit per pending operation. `register` defines configurations and maps the bits to operations.
+A *configuration* is one way in which a register's history so far can be linearized: `(state, done, maybe_hidden)`.
+`state` is the register's value. `done` marks the pending operations that are already linearized, and `maybe_hidden`
+those that may have taken effect unobserved, just before the last write. Each mask has one bit per pending operation.
+
+One configuration *dominates* another if it allows every continuation of the history that the other allows.
 """
 
 from __future__ import annotations
@@ -8,8 +12,8 @@ from __future__ import annotations
 Value = str | None
 Config = tuple[Value, int, int]
 Configs = dict[Config, None]  # an ordered set, so that the search is deterministic
-# The bits that a dominated configuration must have in `done`, must not have in `done`, and must not have in
-# `maybe_hidden`.
+# Describes the configurations that a given one dominates: the bits that they must have in `done`, must not have in
+# `done`, and must not have in `maybe_hidden`.
 DominanceMasks = tuple[int, int, int]
 
 
@@ -28,16 +32,16 @@ def without_operation(config: Config, bit: int) -> Config:
     return config[0], config[1] & ~bit, config[2] & ~bit
 
 
-def canonicalize(config: Config, equals: int) -> Config:
-    """Return the canonical form of `config` for the interchangeable operations in `equals`.
+def canonicalize(config: Config, identical: int) -> Config:
+    """Return the canonical form of `config` for the interchangeable operations in `identical`.
 
     Linearized operations get the lowest bits, followed by the possibly hidden ones.
     """
     state, done, maybe_hidden = config
     for include_hidden in (False, True):
-        first = equals & (done | maybe_hidden if include_hidden else done)
+        first = identical & (done | maybe_hidden if include_hidden else done)
         while True:
-            others = equals & ~first
+            others = identical & ~first
             low = others & -others  # the lowest bit outside `first`
             high = 1 << first.bit_length() >> 1  # the highest bit in `first`
             if not low or low >= high:

@@ -19,59 +19,61 @@ from cluster.check.operations import NEVER, Operation
 
 # For a set of operations: the positions of the first completion and of the last invocation.
 Span = tuple[int, int]
-_NOTHING = (NEVER, -1)
+_EMPTY_SPAN = (NEVER, -1)
 _BEFORE_ALL = (-1, -1)
 
 
-def prove_linearizable(operations: Sequence[Operation], start: State) -> bool:
-    """Return True if the fast test proves the history linearizable from `start`. False is inconclusive."""
+def prove_linearizable(operations: Sequence[Operation], initial_value: State) -> bool:
+    """Return True if the fast test proves the history linearizable from `initial_value`. False is inconclusive."""
     writers: dict[State, Operation] = {}
     for o in operations:
         if o.f != "read" and o.outcome != "fail":
-            if o.value in writers or o.value == start:
+            if o.value in writers or o.value == initial_value:
                 return False
             writers[o.value] = o
     reads = _spans_of_reads(operations)
-    effective = _operations_with_effect(writers, reads, start)
+    effective = _operations_with_effect(writers, reads, initial_value)
     if effective is None:
         return False
-    swaps = {o.expect: o for o in effective if o.f == "cas"}
+    cas_by_expected = {o.expect: o for o in effective if o.f == "cas"}
     writes = [o for o in effective if o.f == "write"]
-    if len(swaps) + len(writes) < len(effective):
+    if len(cas_by_expected) + len(writes) < len(effective):
         return False  # two successful CAS operations expected the same value
     blocks = []
     chained = 0
     for write in (None, *writes):
-        value, span = (start, _BEFORE_ALL) if write is None else (write.value, (write.ended, write.begun))
-        chain = [span, reads.get(value, _NOTHING)]
-        while value in swaps:
-            swap = swaps[value]
-            value = swap.value
-            chain += ((swap.ended, swap.begun), reads.get(value, _NOTHING))
+        value, span = (
+            (initial_value, _BEFORE_ALL) if write is None else (write.value, (write.returned_at, write.invoked_at))
+        )
+        chain = [span, reads.get(value, _EMPTY_SPAN)]
+        while value in cas_by_expected:
+            cas = cas_by_expected[value]
+            value = cas.value
+            chain += ((cas.returned_at, cas.invoked_at), reads.get(value, _EMPTY_SPAN))
             chained += 1
-        block = _joined_in_order(chain)
+        block = _merge_spans(chain)
         if block is None:
             return False
         blocks.append(block)
-    return chained == len(swaps) and _can_be_ordered(blocks)
+    return chained == len(cas_by_expected) and _can_be_ordered(blocks)
 
 
 def _spans_of_reads(operations: Iterable[Operation]) -> dict[State, Span]:
     """Return the span of the successful reads of each value."""
-    returned: dict[State, int] = {}
-    begun: dict[State, int] = {}
+    first_return_at: dict[State, int] = {}
+    invoked_at: dict[State, int] = {}
     for o in operations:
         if o.f == "read" and o.outcome == "ok":
             value = o.value
-            ended = o.ended
-            if ended < returned.get(value, NEVER):
-                returned[value] = ended
-            begun[value] = o.begun  # operations are in invocation order
-    return {value: (ended, begun[value]) for value, ended in returned.items()}
+            returned_at = o.returned_at
+            if returned_at < first_return_at.get(value, NEVER):
+                first_return_at[value] = returned_at
+            invoked_at[value] = o.invoked_at  # operations are in invocation order
+    return {value: (returned_at, invoked_at[value]) for value, returned_at in first_return_at.items()}
 
 
 def _operations_with_effect(
-    writers: Mapping[State, Operation], reads: Iterable[State], start: State
+    writers: Mapping[State, Operation], reads: Iterable[State], initial_value: State
 ) -> list[Operation] | None:
     """Return the mutations that succeeded or whose value was observed; None if an observed value was never written."""
     effective = [o for o in writers.values() if o.outcome == "ok"]
@@ -79,7 +81,7 @@ def _operations_with_effect(
     added: set[State] = set()
     while observed_values:
         value = observed_values.pop()
-        if value == start:
+        if value == initial_value:
             continue
         writer = writers.get(value)
         if writer is None:
@@ -92,15 +94,15 @@ def _operations_with_effect(
     return effective
 
 
-def _joined_in_order(spans: Iterable[Span]) -> Span | None:
+def _merge_spans(spans: Iterable[Span]) -> Span | None:
     """Merge the spans. Return None if their order contradicts real-time order."""
-    returned, begun = _NOTHING
-    for first_return, last_begun in spans:
-        if first_return < begun:
+    first_return_at, invoked_at = _EMPTY_SPAN
+    for returned_at, last_invoked_at in spans:
+        if returned_at < invoked_at:
             return None
-        returned = min(returned, first_return)
-        begun = max(begun, last_begun)
-    return returned, begun
+        first_return_at = min(first_return_at, returned_at)
+        invoked_at = max(invoked_at, last_invoked_at)
+    return first_return_at, invoked_at
 
 
 def _can_be_ordered(blocks: Iterable[Span]) -> bool:
@@ -109,10 +111,10 @@ def _can_be_ordered(blocks: Iterable[Span]) -> bool:
     spanning = sorted(block for block in blocks if block[0] < block[1])
     if any(after[0] < before[1] for before, after in pairwise(spanning)):
         return False
-    returns = [returned for returned, _ in spanning]
-    for returned, begun in blocks:
-        if returned >= begun:
-            at = bisect_left(returns, begun) - 1
-            if at >= 0 and returned < spanning[at][1]:
+    returns = [first_return_at for first_return_at, _ in spanning]
+    for first_return_at, invoked_at in blocks:
+        if first_return_at >= invoked_at:
+            at = bisect_left(returns, invoked_at) - 1
+            if at >= 0 and first_return_at < spanning[at][1]:
                 return False
     return True

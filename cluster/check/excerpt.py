@@ -1,9 +1,11 @@
 """Checks excerpts of one key's history, so that a violation late in a long history is proven in bounded time.
 
+An *excerpt* is the last part of a history, together with the mutations that were pending when that part began.
+
 Invariants:
-- An excerpt is a relaxation: the key may start with any value, and operations that are pending at its start are
-  indeterminate. If an excerpt is not linearizable, neither is the whole history.
-- An exhausted budget yields None, never a guess.
+- An excerpt is easier to linearize than the history: the key may start with any value, and operations that are pending
+  at its start are indeterminate. If an excerpt is not linearizable, neither is the whole history.
+- A check that runs out of search steps returns None, never a guess.
 """
 
 from __future__ import annotations
@@ -21,11 +23,11 @@ from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN
 
-_WORK_MAX = 60_000
-_CHECK_STEPS = 2_000
-_NEARBY = 200
+_BUDGET_STEPS = 60_000
+_STEPS_PER_CHECK_MAX = 2_000
+_NEARBY_OPERATIONS = 200  # the operations before an excerpt that `drop_older_operations` keeps
 # How many of the latest mutations are examined as the one that a stale read missed.
-_OVERLOOKED_CHANGES_MAX = 8
+_MISSED_MUTATIONS_MAX = 8
 _INDETERMINATE_MAX = 8
 
 
@@ -38,41 +40,41 @@ class Excerpt(msgspec.Struct, frozen=True):
     """
 
     operations: tuple[Operation, ...]
-    starts: tuple[State, ...] | None
-    left_out: int = 0
+    initial_values: tuple[State, ...] | None
+    omitted: int = 0
 
 
-def build_excerpt(history: Sequence[Operation], first: int, starts: tuple[State, ...] | None) -> Excerpt:
+def build_excerpt(history: Sequence[Operation], first: int, initial_values: tuple[State, ...] | None) -> Excerpt:
     """Return the history from index `first` on, plus the mutations pending then. `history` is in invocation order."""
     if first <= 0:
-        return Excerpt(tuple(o for o in history if o.constrains), starts)
-    begun = history[first].begun
+        return Excerpt(tuple(o for o in history if o.constrains), initial_values)
+    invoked_at = history[first].invoked_at
     recent = [o for o in history[first:] if o.constrains]
-    pending = [o for o in history[:first] if o.ended > begun and o.f != "read" and o.constrains]
-    indeterminate = [o for o in pending if o.ended == NEVER]
-    needed = _useful_unknowns(indeterminate, [*recent, *(o for o in pending if o.ended != NEVER)])
-    kept = [_with_unknown_outcome(o) for o in pending if o.ended != NEVER or o in needed]
+    pending = [o for o in history[:first] if o.returned_at > invoked_at and o.f != "read" and o.constrains]
+    indeterminate = [o for o in pending if o.returned_at == NEVER]
+    needed = _find_observed_indeterminate(indeterminate, [*recent, *(o for o in pending if o.returned_at != NEVER)])
+    kept = [_with_unknown_outcome(o) for o in pending if o.returned_at != NEVER or o in needed]
     return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
 
 def drop_older_operations(history: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
     """Drop the operations that completed long before index `first`. Return the rest and the number dropped."""
-    begin = first - _NEARBY
+    begin = first - _NEARBY_OPERATIONS
     if begin <= 0:
         return list(history), 0
-    older = [_with_unknown_outcome(o) for o in history[:begin] if o.ended > history[begin].begun]
+    older = [_with_unknown_outcome(o) for o in history[:begin] if o.returned_at > history[begin].invoked_at]
     return [*older, *history[begin:]], begin - len(older)
 
 
 def _with_unknown_outcome(operation: Operation) -> Operation:
     """Return an indeterminate copy of the operation."""
     indeterminate = copy(operation)
-    indeterminate.ended = NEVER
+    indeterminate.returned_at = NEVER
     indeterminate.outcome = operation.outcome and "info"
     return indeterminate
 
 
-def _useful_unknowns(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
+def _find_observed_indeterminate(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
     """Return the indeterminate operations that `recent` may have observed, directly or through a CAS chain."""
     wanted = {observed_value(o) for o in recent if o.f in ("read", "cas")}
     found: set[Operation] = set()
@@ -100,43 +102,50 @@ def may_have_produced(operation: Operation, values: set[State]) -> bool:
 def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]:
     """Return the candidate initial states: `UNSEEN` for all unobserved values, and absent only if it was observed."""
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
-    return (UNSEEN, *infer_initial_values(operations, part=True)[not absent :])
+    return (UNSEEN, *infer_initial_values(operations, is_excerpt=True)[not absent :])
 
 
 class BudgetedChecker:
     """Checks excerpts within a shared step budget. Once the budget is spent, every result is None."""
 
-    def __init__(self, grows: bool, work: int = _WORK_MAX) -> None:
-        self.grows = grows
-        self.steps_left = work
+    def __init__(self, has_appends: bool, budget_steps: int = _BUDGET_STEPS) -> None:
+        self.has_appends = has_appends
+        self.steps_left = budget_steps
 
-    def is_linearizable(self, part: Excerpt) -> bool | None:
+    def is_linearizable(self, excerpt: Excerpt) -> bool | None:
         """Return whether the excerpt is linearizable from some initial value, or None if undecided."""
-        if len(part.operations) > self.steps_left:
+        if len(excerpt.operations) > self.steps_left:
             return None
-        self.steps_left -= len(part.operations)
+        self.steps_left -= len(excerpt.operations)
         try:
-            starts = infer_initial_values(part.operations, part=True) if part.starts is None else part.starts
+            initial_values = (
+                infer_initial_values(excerpt.operations, is_excerpt=True)
+                if excerpt.initial_values is None
+                else excerpt.initial_values
+            )
             # With many indeterminate operations, searching for one linearization beats tracking all configurations.
-            if not self.grows and sum(o.ended == NEVER for o in part.operations) <= _INDETERMINATE_MAX:
-                register_checker = RegisterChecker(part.operations, starts)
+            if not self.has_appends and sum(o.returned_at == NEVER for o in excerpt.operations) <= _INDETERMINATE_MAX:
+                register_checker = RegisterChecker(excerpt.operations, initial_values)
                 register_checker.run_to_completion()
                 self.steps_left -= register_checker.steps // 10
                 if register_checker.state != UNKNOWN:
                     return register_checker.state == OK
-            return self._search_linearization(LinearizationGraph(part.operations), starts)
+            return self._search_linearization(LinearizationGraph(excerpt.operations), initial_values)
         except SearchLimitExceeded:
             return None
 
-    def reachable_values(self, part: Excerpt) -> tuple[list[State], list[State]]:
+    def reachable_values(self, excerpt: Excerpt) -> tuple[list[State], list[State]]:
         """Return the values that the key can hold at any time, and at the end. The budget may truncate both lists."""
-        if len(part.operations) > self.steps_left:
+        if len(excerpt.operations) > self.steps_left:
             return [], []
-        self.steps_left -= len(part.operations)
+        self.steps_left -= len(excerpt.operations)
         try:
-            traversal = ReachableStates(part.operations)
+            traversal = ReachableStates(excerpt.operations)
             self._search_linearization(
-                traversal, _possible_first_states(part.operations) if part.starts is None else part.starts
+                traversal,
+                _possible_first_states(excerpt.operations)
+                if excerpt.initial_values is None
+                else excerpt.initial_values,
             )
         except SearchLimitExceeded:
             return [], []
@@ -144,9 +153,9 @@ class BudgetedChecker:
             value for value in traversal.last if value != UNSEEN
         ]
 
-    def _search_linearization(self, graph: LinearizationGraph, starts: Sequence[State]) -> bool | None:
-        search = LinearizationSearch(graph, starts[0], starts[1:])
-        result = search.advance(max(1, min(_CHECK_STEPS, self.steps_left)))
+    def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[State]) -> bool | None:
+        search = LinearizationSearch(graph, initial_values[0], initial_values[1:])
+        result = search.advance(max(1, min(_STEPS_PER_CHECK_MAX, self.steps_left)))
         self.steps_left -= search.steps
         return result
 
@@ -154,40 +163,43 @@ class BudgetedChecker:
 # ---- short proofs ---------------------------------------------------------------------------------------------------
 
 
-def prove_stale_read(history: Sequence[Operation], at: int, starts: tuple[State, ...] | None) -> Excerpt | None:
+def prove_stale_read(history: Sequence[Operation], at: int, initial_values: tuple[State, ...] | None) -> Excerpt | None:
     """Try to prove the most common violation: operation `at` missed a mutation that completed before it started."""
     culprit = history[at]
-    for change in _earlier_changes(history, at):
-        part = build_excerpt(history, change, starts)
+    for mutation_index in _earlier_mutations(history, at):
+        excerpt = build_excerpt(history, mutation_index, initial_values)
         reduced = drop_unobserved(
-            part.operations, [o for o in part.operations if o is not history[change]], culprit, grows=False
+            excerpt.operations,
+            [o for o in excerpt.operations if o is not history[mutation_index]],
+            culprit,
+            has_appends=False,
         )
-        found = Excerpt(tuple(reduced), part.starts)
-        if BudgetedChecker(grows=False).is_linearizable(found) is False:
+        found = Excerpt(tuple(reduced), excerpt.initial_values)
+        if BudgetedChecker(has_appends=False).is_linearizable(found) is False:
             return found
     return None
 
 
-def _earlier_changes(history: Sequence[Operation], at: int) -> list[int]:
+def _earlier_mutations(history: Sequence[Operation], at: int) -> list[int]:
     """Return the indexes of the last successful mutations that completed before operation `at` was invoked."""
     found: list[int] = []
     for index in range(at - 1, -1, -1):
         operation = history[index]
-        if operation.f != "read" and operation.outcome == "ok" and operation.ended < history[at].begun:
+        if operation.f != "read" and operation.outcome == "ok" and operation.returned_at < history[at].invoked_at:
             found.append(index)
-            if len(found) == _OVERLOOKED_CHANGES_MAX:
+            if len(found) == _MISSED_MUTATIONS_MAX:
                 break
     return found
 
 
 def drop_unobserved(
-    kept: Sequence[Operation], left_out: Iterable[Operation], culprit: Operation, grows: bool
+    kept: Sequence[Operation], to_remove: Iterable[Operation], culprit: Operation, has_appends: bool
 ) -> list[Operation]:
-    """Remove `left_out` from `kept`, except for the culprit and mutations that a remaining operation may observe."""
-    removed = {o for o in left_out if o is not culprit}
+    """Remove `to_remove` from `kept`, except for the culprit and mutations that a remaining operation may observe."""
+    removed = {o for o in to_remove if o is not culprit}
     while True:
         values = {observed_value(o) for o in kept if o not in removed and o.f in ("read", "cas")}
-        texts: set[State] = {quoted_content(value) for value in values} if grows else values
+        texts: set[State] = {quoted_content(value) for value in values} if has_appends else values
         restored = {o for o in removed if o.f != "read" and may_have_produced(o, texts)}
         if not restored:
             return [o for o in kept if o not in removed]

@@ -40,11 +40,12 @@ SLICE_STEPS = 500
 # A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
 _PREFIX_STEPS = 2_000
-# In longer histories, only the last `_EXCERPT` operations of a prefix are searched, for at most `_PLACES_MAX` prefixes.
-_WHOLE_MAX = 1_000
-_EXCERPT = 25
-_PLACES_MAX = 100
-_STUCK_TURNS = 20  # slices without progress before an excerpt is checked instead
+# With more than `_FULL_SEARCH_OPERATIONS_MAX` operations, only the last `_EXCERPT_OPERATIONS` operations of a prefix
+# are searched, for at most `_POSITIONS_MAX` prefixes.
+_FULL_SEARCH_OPERATIONS_MAX = 1_000
+_EXCERPT_OPERATIONS = 25
+_POSITIONS_MAX = 100
+_STUCK_SLICES = 20  # slices without progress before an excerpt is checked instead
 # Steps per operation that even an easy search takes. They do not count against the limit.
 _EASY_STEPS = 2
 
@@ -55,10 +56,10 @@ class KeyViolation(msgspec.Struct, frozen=True):
     """A non-linearizable prefix of one key's history.
 
     Attributes:
-        place: The position at which the prefix ends.
+        position: The position at which the prefix ends.
         operation: The operation that completed at that position.
-        grows: Whether the key has appends.
-        starts: The initial values that were tried.
+        has_appends: Whether the key has appends.
+        initial_values: The initial values that were tried.
     """
 
     key: str
@@ -73,10 +74,11 @@ class HistoryResult(msgspec.Struct, frozen=True):
 
     Attributes:
         verdict: "linearizable", "not-linearizable" or "unknown".
-        findings: At most one violation per key, earliest first.
+        violations: At most one violation per key, earliest first.
         undecided: The reason for each key whose result is unknown.
         steps: The work done, which is the same on every machine.
-        first_values: For each key that is linearizable only if it did not start absent, the initial values that work.
+        required_initial_values: For each key that is linearizable only if it did not start absent, the initial values
+            that make it linearizable.
     """
 
     verdict: str
@@ -90,46 +92,50 @@ class KeyChecker:
     """The resumable check of one key. Call `advance` until `state` is set.
 
     Attributes:
-        state: "" while undecided, then "ok", "violated" (which sets `place`) or "unknown" (which sets `reason`).
-        starts: The candidate initial values.
-        explaining: The initial values from which the history was found linearizable.
-        why_unproven: If set, the reason why a violation would be inconclusive.
-        patient: Whether the depth-first search is in use, whose steps consume memory.
+        state: "" while undecided, then "ok", "violated" (which sets `position`) or "unknown" (which sets `reason`).
+        initial_values: The candidate initial values.
+        valid_initial_values: The initial values from which the history was found linearizable.
+        inconclusive_reason: If set, the reason why a violation would be inconclusive.
+        uses_search: Whether the depth-first search is in use, whose steps consume memory.
     """
 
     def __init__(
-        self, key: str, operations: Sequence[Operation], grows: bool, starts: Sequence[State] = (None,)
+        self, key: str, operations: Sequence[Operation], has_appends: bool, initial_values: Sequence[State] = (None,)
     ) -> None:
         self.key = key
         self.operations = operations
-        self.grows = grows
-        self.starts = tuple(starts)
-        self.state = self.reason = self.why_unproven = ""
-        self.explaining: tuple[State, ...] = ()
-        self.place = NEVER
+        self.has_appends = has_appends
+        self.initial_values = tuple(initial_values)
+        self.state = self.reason = self.inconclusive_reason = ""
+        self.valid_initial_values: tuple[State, ...] = ()
+        self.position = NEVER
         self.steps = 0
-        self.patient = grows
-        if not grows and prove_linearizable(operations, self.starts[0]):
+        self.uses_search = has_appends
+        if not has_appends and prove_linearizable(operations, self.initial_values[0]):
             self.state = OK
-            self.explaining = self.starts[:1]
+            self.valid_initial_values = self.initial_values[:1]
             self.steps = len(operations)
-        self._register_checker = None if grows or self.state else RegisterChecker(operations, starts)
+        self._register_checker = None if has_appends or self.state else RegisterChecker(operations, initial_values)
         self._graph: LinearizationGraph | None = None
         self._search: LinearizationSearch | None = None
-        self._untried_initial_values = list(starts)
+        self._untried_initial_values = list(initial_values)
         self._unwritten_read_at = NEVER  # position of the first read of a value that was never written
         self._stuck_at = -1  # position of the completion that the search has not passed yet
         self._stuck_slices = 0
 
     @property
-    def searched(self) -> bool:
+    def search_started(self) -> bool:
         """Whether the depth-first search has started."""
         return self._graph is not None
 
     @property
     def operations_checked(self) -> int:
         """The number of completions processed so far."""
-        return len(self.operations) if self.state or self._register_checker is None else self._register_checker.returned
+        return (
+            len(self.operations)
+            if self.state or self._register_checker is None
+            else self._register_checker.completions_checked
+        )
 
     def advance(self, steps: int) -> None:
         """Continue the check for about `steps` steps."""
@@ -143,13 +149,13 @@ class KeyChecker:
             # Too hard for the register checker: later slices use the depth-first search.
             stuck = self._register_checker.place
             self._register_checker = None
-            self.patient = True
+            self.uses_search = True
             if stuck > 0:
                 self._seek_violation_near(stuck)
         elif self._register_checker.state:
             self.state = self._register_checker.state
-            self.place = self._register_checker.place
-            self.explaining = self._register_checker.explaining
+            self.position = self._register_checker.place
+            self.valid_initial_values = self._register_checker.valid_initial_values
             self._register_checker = None
 
     def give_up(self, reason: str) -> None:
@@ -158,7 +164,7 @@ class KeyChecker:
         self.reason = reason
         if self._unwritten_read_at < NEVER:
             self.state = VIOLATED
-            self.place = self._unwritten_read_at
+            self.position = self._unwritten_read_at
         self._graph = self._search = None
 
     def _continue_search(self, steps: int) -> None:
@@ -177,40 +183,42 @@ class KeyChecker:
             return
         self._search = None
         if is_linearizable:
-            self.explaining += (search.start,)
+            self.valid_initial_values += (search.start,)
         if is_linearizable and self._unwritten_read_at < NEVER:
             self.state = VIOLATED
-            self.place = self._unwritten_read_at
-        elif self.explaining[:1] == self.starts[:1] or (self.explaining and not self._untried_initial_values):
+            self.position = self._unwritten_read_at
+        elif self.valid_initial_values[:1] == self.initial_values[:1] or (
+            self.valid_initial_values and not self._untried_initial_values
+        ):
             self.state = OK
         elif not self._untried_initial_values:
             self.state = VIOLATED
-            self.place = self._find_first_violation(search.stuck)
+            self.position = self._find_first_violation(search.stuck)
         self._graph = None if self.state else graph
 
     def _try_excerpt_when_stuck(self, stuck: int) -> None:
-        """Try to prove a violation on an excerpt once the search has been stuck for `_STUCK_TURNS` slices."""
+        """Try to prove a violation on an excerpt once the search has been stuck for `_STUCK_SLICES` slices."""
         if stuck != self._stuck_at:
             self._stuck_at = stuck
             self._stuck_slices = 0
         self._stuck_slices += 1
-        if self._stuck_slices == _STUCK_TURNS:
+        if self._stuck_slices == _STUCK_SLICES:
             self._seek_violation_near(stuck)
 
     def _seek_violation_near(self, stuck: int) -> None:
         """In a long history, record a violation if an excerpt proves one at or soon after position `stuck`."""
-        if len(self.operations) > _WHOLE_MAX:
-            ends = sorted(o.ended for o in self.operations if o.outcome == "ok" and o.ended >= stuck)
-            place = self._first_violation_near(stuck, ends[:_PLACES_MAX])
-            if place:
+        if len(self.operations) > _FULL_SEARCH_OPERATIONS_MAX:
+            ends = sorted(o.returned_at for o in self.operations if o.outcome == "ok" and o.returned_at >= stuck)
+            position = self._first_violation_near(stuck, ends[:_POSITIONS_MAX])
+            if position:
                 self.state = VIOLATED
-                self.place = place
+                self.position = position
                 self._graph = self._search = None
 
     def _build_graph(self) -> LinearizationGraph:
         """Build the state graph. If an unwritten value was read, cover only the prefix before that read."""
-        found = find_unwritten_read(self.operations, self.starts)
-        self._unwritten_read_at = found.ended if found else NEVER
+        found = find_unwritten_read(self.operations, self.initial_values)
+        self._unwritten_read_at = found.returned_at if found else NEVER
         return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
 
     def _find_first_violation(self, reached: int) -> int:
@@ -219,43 +227,48 @@ class KeyChecker:
         The search of the whole history reached position `reached`. A prefix may get further, because operations that
         complete after it are still pending there.
         """
-        ends = {o.ended for o in self.operations if o.outcome in ("ok", "fail")}
-        places = sorted(place for place in ends if reached <= place < min(self._unwritten_read_at, NEVER))
-        if len(self.operations) > _WHOLE_MAX:
+        ends = {o.returned_at for o in self.operations if o.outcome in ("ok", "fail")}
+        positions = sorted(position for position in ends if reached <= position < min(self._unwritten_read_at, NEVER))
+        if len(self.operations) > _FULL_SEARCH_OPERATIONS_MAX:
             # If the excerpts are inconclusive, report the completion that the search could not pass.
-            return self._first_violation_near(reached, places[:_PLACES_MAX]) or reached
+            return self._first_violation_near(reached, positions[:_POSITIONS_MAX]) or reached
 
-        def explained(length: int) -> bool:
-            return _is_prefix_linearizable(self.operations, places[length - 1], self.starts) is not False
+        def is_linearizable_prefix(length: int) -> bool:
+            return _is_prefix_linearizable(self.operations, positions[length - 1], self.initial_values) is not False
 
         reach = 1  # the position is usually close, so search exponentially before bisecting
-        while reach < len(places) and explained(reach):
+        while reach < len(positions) and is_linearizable_prefix(reach):
             reach = 2 * reach + 1
-        return places[find_shortest_failing_prefix(min(reach, len(places)), explained) - 1]
+        return positions[find_shortest_failing_prefix(min(reach, len(positions)), is_linearizable_prefix) - 1]
 
-    def _first_violation_near(self, reached: int, places: Sequence[int]) -> int:
-        """Return the first of `places` at which an excerpt around `reached` proves a violation, or 0."""
-        at = bisect_left(self.operations, reached, key=lambda o: o.begun)
-        near, skipped = drop_older_operations(self.operations[: at + _PLACES_MAX], at)
-        starts = None if skipped else self.starts
-        checker = BudgetedChecker(self.grows)
-        for place in places:
-            prefix = history_prefix(near, place)
-            last = next((n for n, o in enumerate(prefix) if o.ended == place), -1)
-            if not self.grows and last >= 0 and prove_stale_read(prefix, last, starts):
-                return place
-            if checker.is_linearizable(build_excerpt(prefix, len(prefix) - _EXCERPT, starts)) is False:
-                return place
+    def _first_violation_near(self, reached: int, positions: Sequence[int]) -> int:
+        """Return the first of `positions` at which an excerpt around `reached` proves a violation, or 0."""
+        at = bisect_left(self.operations, reached, key=lambda o: o.invoked_at)
+        nearby, skipped = drop_older_operations(self.operations[: at + _POSITIONS_MAX], at)
+        initial_values = None if skipped else self.initial_values
+        checker = BudgetedChecker(self.has_appends)
+        for position in positions:
+            prefix = history_prefix(nearby, position)
+            last = next((n for n, o in enumerate(prefix) if o.returned_at == position), -1)
+            if not self.has_appends and last >= 0 and prove_stale_read(prefix, last, initial_values):
+                return position
+            if (
+                checker.is_linearizable(build_excerpt(prefix, len(prefix) - _EXCERPT_OPERATIONS, initial_values))
+                is False
+            ):
+                return position
         return 0
 
 
-def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts: Sequence[State]) -> bool | None:
-    """Return whether the history up to position `place` is linearizable, or None if a limit was reached."""
+def _is_prefix_linearizable(
+    operations: Sequence[Operation], position: int, initial_values: Sequence[State]
+) -> bool | None:
+    """Return whether the history up to position `position` is linearizable, or None if a limit was reached."""
     try:
-        graph = LinearizationGraph(history_prefix(operations, place))
+        graph = LinearizationGraph(history_prefix(operations, position))
     except SearchLimitExceeded:
         return None
-    return LinearizationSearch(graph, starts[0], starts[1:]).advance(_PREFIX_STEPS)
+    return LinearizationSearch(graph, initial_values[0], initial_values[1:]).advance(_PREFIX_STEPS)
 
 
 def check_history(
@@ -266,7 +279,7 @@ def check_history(
     Args:
         steps_max: The search steps allowed beyond those of an easy search.
         initial: The initial value of every key as EDN text, None for absent, or `UNSTATED`.
-        tell: A callback that periodically receives the progress.
+        on_progress: A callback that periodically receives the progress.
 
     Raises:
         Malformed: A value does not fit the model, or is spelled in two ways.
@@ -280,20 +293,26 @@ def check_history(
         key_checks, steps_max, lambda: any(key_check.state == VIOLATED for key_check in key_checks), tell
     )
     for key_check in key_checks:
-        if key_check.why_unproven and key_check.state == VIOLATED:
+        if key_check.inconclusive_reason and key_check.state == VIOLATED:
             key_check.state = UNKNOWN
-            key_check.reason = key_check.why_unproven
+            key_check.reason = key_check.inconclusive_reason
     violated = sorted(
-        (key_check for key_check in key_checks if key_check.state == VIOLATED), key=lambda key_check: key_check.place
+        (key_check for key_check in key_checks if key_check.state == VIOLATED), key=lambda key_check: key_check.position
     )
     findings = tuple(
-        KeyViolation(key_check.key, key_check.place, _violating_operation(key_check), key_check.grows, key_check.starts)
+        KeyViolation(
+            key_check.key,
+            key_check.position,
+            _violating_operation(key_check),
+            key_check.has_appends,
+            key_check.initial_values,
+        )
         for key_check in violated
     )
     first_values = {
-        key_check.key: key_check.explaining
+        key_check.key: key_check.valid_initial_values
         for key_check in key_checks
-        if key_check.state == OK and key_check.starts[0] not in key_check.explaining
+        if key_check.state == OK and key_check.initial_values[0] not in key_check.valid_initial_values
     }
     undecided = {key_check.key: key_check.reason for key_check in key_checks if key_check.state == UNKNOWN}
     undecided |= {
@@ -310,14 +329,15 @@ def check_history(
 
 
 def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyChecker:
-    grows = normalize_values(operations, model)
+    """Create the checker of one key, with the stated initial value or else the inferred candidates."""
+    has_appends = normalize_values(operations, model)
     if initial != UNSTATED:
-        return KeyChecker(key, operations, grows, (normalize_initial_value(initial, operations, model),))
+        return KeyChecker(key, operations, has_appends, (normalize_initial_value(initial, operations, model),))
     try:
-        return KeyChecker(key, operations, grows, infer_initial_values(operations))
+        return KeyChecker(key, operations, has_appends, infer_initial_values(operations))
     except SearchLimitExceeded as limit_error:
-        key_check = KeyChecker(key, operations, grows)
-        key_check.why_unproven = str(limit_error)
+        key_check = KeyChecker(key, operations, has_appends)
+        key_check.inconclusive_reason = str(limit_error)
         return key_check
 
 
@@ -333,15 +353,15 @@ def _run_round_robin(
         key_check = waiting.popleft()
         before = key_check.steps
         checked_before = key_check.operations_checked
-        if key_check.searched and has_violation():
+        if key_check.search_started and has_violation():
             key_check.give_up("search stopped after a violation was found on another key")
             continue
         key_check.advance(SLICE_STEPS)
-        spent += key_check.steps - before if key_check.patient else 0
+        spent += key_check.steps - before if key_check.uses_search else 0
         operations_checked += key_check.operations_checked - checked_before
         if on_progress is not None:
             on_progress(operations_checked, spent)
-        if not key_check.state and key_check.patient and spent >= limit:
+        if not key_check.state and key_check.uses_search and spent >= limit:
             key_check.give_up(f"search limit of {steps_max} steps reached")
         elif not key_check.state:
             waiting.append(key_check)
@@ -349,4 +369,4 @@ def _run_round_robin(
 
 
 def _violating_operation(key_check: KeyChecker) -> Operation:
-    return next(o for o in key_check.operations if o.ended == key_check.place)
+    return next(o for o in key_check.operations if o.returned_at == key_check.position)

@@ -50,17 +50,17 @@ def normalize_initial_value(value: State, operations: Sequence[Operation], model
     return None if model == "kv" and value == '""' and not writes_empty_string else value
 
 
-def infer_initial_values(operations: Sequence[Operation], part: bool = False) -> tuple[State, ...]:
+def infer_initial_values(operations: Sequence[Operation], is_excerpt: bool = False) -> tuple[State, ...]:
     """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
-    Set `part` for an excerpt of a longer history: values of failed writes then remain candidates.
+    Set `is_excerpt` for an excerpt of a longer history: values of failed writes then remain candidates.
     """
     has_appends = any(o.f == "append" for o in operations)
     found: dict[State, None] = {None: None}
     for observer in _early_observations(operations):
         observed = _observed_value(observer)
-        for value in _values_before_appends(observed, observer.ended, operations) if has_appends else (observed,):
-            if value not in found and (part or not _comes_from_failed_write(value, operations)):
+        for value in _values_before_appends(observed, observer.returned_at, operations) if has_appends else (observed,):
+            if value not in found and (is_excerpt or not _comes_from_failed_write(value, operations)):
                 found[value] = None
             if len(found) > INITIAL_VALUES_MAX:
                 raise SearchLimitExceeded(f"more than {INITIAL_VALUES_MAX} initial values are possible")
@@ -72,12 +72,16 @@ def _early_observations(operations: Sequence[Operation]) -> Iterable[Operation]:
 
     Mutations that eventually failed are considered, because they could have taken effect while they were pending.
     """
-    changes = [o for o in operations if o.f not in ("read", "append")]
-    first_begun = min((o.begun for o in changes), default=NEVER)
-    first_ended = min((o.ended for o in changes if o.outcome == "ok"), default=NEVER)
-    early = [o for o in operations if o.begun < first_ended and (o.f == "cas" or (o.f == "read" and o.outcome == "ok"))]
-    early.sort(key=lambda o: o.ended)
-    if early and early[0].ended < first_begun:
+    overwrites = [o for o in operations if o.f not in ("read", "append")]
+    first_invoked_at = min((o.invoked_at for o in overwrites), default=NEVER)
+    first_returned_at = min((o.returned_at for o in overwrites if o.outcome == "ok"), default=NEVER)
+    early = [
+        o
+        for o in operations
+        if o.invoked_at < first_returned_at and (o.f == "cas" or (o.f == "read" and o.outcome == "ok"))
+    ]
+    early.sort(key=lambda o: o.returned_at)
+    if early and early[0].returned_at < first_invoked_at:
         return early[:1]  # it returned before any write or CAS started, so it determines the initial value
     distinct: dict[State, Operation] = {}
     for observer in early:
@@ -91,7 +95,7 @@ def _observed_value(operation: Operation) -> State:
 
 def _values_before_appends(observed: State, before: int, operations: Sequence[Operation]) -> Iterator[State]:
     """Yield the prefixes that appends invoked before position `before` can extend to `observed`, itself first."""
-    pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.begun < before} - {""}
+    pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.invoked_at < before} - {""}
     text = quoted_content(observed)
     left = [len(text)]
     reached = {len(text)}
@@ -114,10 +118,14 @@ def _value_with_content(text: str, example: State) -> State:
 def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> bool:
     """Return whether a failed write or append may have produced `value` before it was first observed."""
     first_seen = min(
-        (o.ended for o in operations if o.outcome == "ok" and o.f in ("read", "cas") and _observed_value(o) == value),
+        (
+            o.returned_at
+            for o in operations
+            if o.outcome == "ok" and o.f in ("read", "cas") and _observed_value(o) == value
+        ),
         default=NEVER,
     )
-    failed = [o for o in operations if o.outcome == "fail" and o.begun < first_seen and o.value is not None]
+    failed = [o for o in operations if o.outcome == "fail" and o.invoked_at < first_seen and o.value is not None]
     if any(o.f == "write" and o.value == value for o in failed):
         return True
     return any(

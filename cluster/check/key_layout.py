@@ -25,44 +25,47 @@ class KeyLayout(msgspec.Struct, frozen=True):
     """The key layout of a history. At most one attribute is nonzero.
 
     Attributes:
-        named: The first line that has a `key` field, or 0.
-        paired: The first line that shows the key to be part of the value, or 0.
+        key_field_line: The first line that has a `key` field, or 0.
+        key_in_value_line: The first line that shows the key to be part of the value, or 0.
     """
 
-    named: int = 0
-    paired: int = 0
+    key_field_line: int = 0
+    key_in_value_line: int = 0
 
     def split_invocation(self, entry: HistoryEntry) -> tuple[Any, Any]:
         """Return the key and the value of an invocation. Raise `Malformed`."""
-        if not self.paired:
-            if self.named and entry.key is None:
-                raise Malformed(entry.line, f"{entry.f} has no key, but the operation on line {self.named} has one")
+        if not self.key_in_value_line:
+            if self.key_field_line and entry.key is None:
+                raise Malformed(
+                    entry.line, f"{entry.f} has no key, but the operation on line {self.key_field_line} has one"
+                )
             return entry.key, entry.value
         return _key_and_value(entry) or self._reject_unpaired(entry)
 
     def split_completion(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
         """Return the key (None if not repeated) and the value of an `ok` completion. Raise `Malformed`."""
-        parts = _key_and_value(entry) if self.paired else None
-        if parts is None and self.paired and f == "read" and type(entry.value) is tuple:
+        parts = _key_and_value(entry) if self.key_in_value_line else None
+        if parts is None and self.key_in_value_line and f == "read" and type(entry.value) is tuple:
             self._reject_unpaired(entry)
         return parts or (entry.key, entry.value)
 
     def _reject_unpaired(self, entry: HistoryEntry) -> NoReturn:
         raise Malformed(
             entry.line,
-            f"value {edn_text(entry.value)[:40]} is not a [key value] pair, unlike the value on line {self.paired}",
+            f"value {edn_text(entry.value)[:40]} is not a [key value] pair, "
+            f"unlike the value on line {self.key_in_value_line}",
         )
 
 
 def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> KeyLayout:
     """Detect the key layout from the invocations. `operation_kinds` maps operation names to model functions."""
-    named = paired = unambiguous_line = 0
+    key_field_line = key_in_value_line = unambiguous_line = 0
     all_paired = True
     for entry in entries:
         if entry.kind != "invoke":
             continue
         if entry.key is not None:
-            named = named or entry.line
+            key_field_line = key_field_line or entry.line
         value = entry.value
         if (
             type(value) is not tuple
@@ -71,12 +74,12 @@ def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[
         ):
             all_paired = False
             continue
-        paired = paired or entry.line
+        key_in_value_line = key_in_value_line or entry.line
         if len(value) == 3 or (value[1] is None and operation_kinds[entry.f] == "read"):
             unambiguous_line = unambiguous_line or entry.line
-    if unambiguous_line or (all_paired and paired):
-        return KeyLayout(paired=unambiguous_line or paired)
-    return KeyLayout(named=named)
+    if unambiguous_line or (all_paired and key_in_value_line):
+        return KeyLayout(key_in_value_line=unambiguous_line or key_in_value_line)
+    return KeyLayout(key_field_line=key_field_line)
 
 
 def is_key_value_pair(value: tuple[Any, ...], f: str) -> bool:

@@ -1,5 +1,6 @@
 """An online linearizability checker that models each key as a compare-and-set register.
 
+"Online" means that it checks the history while a lab or a simulation produces it. `LiveChecker` is the entry point.
 Keys start absent (None). `fail` means that the operation had no effect, and an `ok` compare-and-set swapped the value.
 
 Invariants:
@@ -35,37 +36,38 @@ class KeyHistory:
     """The checker state of one key: buffered records, possible configurations and recent operations for a witness.
 
     Attributes:
-        space: The configurations that the history checked so far allows.
-        effort: The search steps spent on this key.
+        configurations: The configurations (see `register`) that the history checked so far allows.
+        step_counter: The search steps spent on this key.
         state: "ok", "violated" or "unknown". `reason` explains the last two.
         checked: The number of completions checked.
     """
 
     __slots__ = (
-        *("bounds", "burst", "checked", "effort", "journal", "key", "left_out"),
-        *("open", "reason", "retry_at", "space", "state", "violated_us", "waiting"),
+        *("bounds", "buffered", "checked", "configurations", "in_burst", "key", "omitted", "pending"),
+        *("reason", "recent_operations", "retry_at", "state", "step_counter", "violated_us"),
     )
 
     def __init__(self, key: str, bounds: Bounds, state: Value = None) -> None:
         self.key = key
         self.bounds = bounds
-        self.effort = StepCounter()
-        self.space = Configurations(state, self.effort, bounds.thrifty)
-        self.open: dict[int, Op] = {}  # process -> its operation
-        self.waiting: deque[HistoryEvent] = deque()
-        self.burst = False  # too concurrent to track all configurations: buffer records, then search (see `burst`)
+        self.step_counter = StepCounter()
+        self.configurations = Configurations(state, self.step_counter, bounds.approximate)
+        self.pending: dict[int, Op] = {}  # process -> its operation
+        self.buffered: deque[HistoryEvent] = deque()
+        # Whether the history is too concurrent to track all configurations. Records are then buffered and searched.
+        self.in_burst = False
         self.retry_at = 0  # buffer length at which to search the burst again
-        self.journal: deque[Op] = deque(maxlen=WITNESS_OPS_MAX)  # operations since the value was last certain
-        self.left_out = 0  # operations before the journal
+        self.recent_operations: deque[Op] = deque(maxlen=WITNESS_OPS_MAX)  # since the value was last certain
+        self.omitted = 0  # the number of operations before those
         self.state = OK
         self.reason = ""
         self.checked = 0
         self.violated_us: Micros = 0  # time of the completion that no retained configuration allows
 
     @property
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Whether nothing is buffered or pending, and exactly one value is possible."""
-        return not self.waiting and not self.open and self.space.certain
+        return not self.buffered and not self.pending and self.configurations.is_certain
 
     def give_up(self, reason: str) -> None:
         """Stop checking this key and mark its result unknown."""
@@ -77,12 +79,12 @@ class KeyHistory:
         """Buffer one record of this key and check as far as possible."""
         if line.kind == "invoke":
             op = _invoked_operation(line)
-            if line.process in self.open:
+            if line.process in self.pending:
                 self.give_up(f"process {line.process} has two pending operations on {self.key}")
                 return None
-            self.open[line.process] = op
+            self.pending[line.process] = op
         else:
-            known = self.open.pop(line.process, None)
+            known = self.pending.pop(line.process, None)
             if known is None:
                 return None  # its invocation was never seen, or was retired
             op = known
@@ -92,59 +94,63 @@ class KeyHistory:
                 op.node = line.node
                 if op.f == "read":
                     op.value = line.value[0] if line.value else None
-            if op.judged:
+            if op.is_checked:
                 if line.kind == "ok":
                     self.give_up(f"a read of {self.key} returned after the checker had timed it out")
                 return None
-        self.waiting.append((line.kind, op))
+        self.buffered.append((line.kind, op))
         return self.advance(line.at_us)
 
     def check_event(self, kind: str, op: Op) -> Violation | None:
         """Check one event without buffering. The `outcome`, `value` and `returned_us` of `op` must already be set."""
         if kind == "invoke":
-            self.open[op.process] = op
+            self.pending[op.process] = op
         else:
-            del self.open[op.process]
-        if not self.burst:
+            del self.pending[op.process]
+        if not self.in_burst:
             try:
                 if kind == "ok":
-                    return None if self.space.ok(op) else self._record_violation(op)
+                    return None if self.configurations.ok(op) else self._record_violation(op)
                 return None if self._apply_event(kind, op) else self._record_violation(op)
             except SearchLimitExceeded:
-                self.burst = True
-        self.waiting.append((kind, op))
+                self.in_burst = True
+        self.buffered.append((kind, op))
         return self._advance_burst(final=False)
 
     def forget(self, process: int) -> None:
         """Drop the optional operation of `process`. No later operation may depend on whether it took effect."""
-        if not self.burst:
-            self.open.pop(process, None)
-            self.space.forget(process)
+        if not self.in_burst:
+            self.pending.pop(process, None)
+            self.configurations.forget(process)
 
-    def has_same_future(self, other: KeyHistory) -> bool:
+    def is_equivalent(self, other: KeyHistory) -> bool:
         """Return whether both allow the same continuations. Both must have processed the same records."""
-        return not (self.burst or other.burst) and self.space.same_as(other.space)
+        return not (self.in_burst or other.in_burst) and self.configurations.same_as(other.configurations)
 
     def advance(self, now: Micros, final: bool = False) -> Violation | None:
         """Check the buffered records that no pending read blocks. With `final`, pending reads are treated as lost."""
-        if self.burst:
+        if self.in_burst:
             return self._advance_burst(final)
-        waiting = self.waiting
-        while waiting:
-            kind, op = waiting[0]
+        buffered = self.buffered
+        while buffered:
+            kind, op = buffered[0]
             if not op.outcome and op.f == "read" and kind == "invoke":
-                lost = final or now - op.invoked_us > self.bounds.lost_read_us or len(waiting) > self.bounds.waiting
+                lost = (
+                    final
+                    or now - op.invoked_us > self.bounds.read_timeout_us
+                    or len(buffered) > self.bounds.buffered_records_max
+                )
                 if not lost:
                     return None
-                op.judged = True
-                waiting.popleft()
+                op.is_checked = True
+                buffered.popleft()
                 continue
             try:
                 is_linearizable = self._apply_event(kind, op)
             except SearchLimitExceeded:
-                self.burst = True
+                self.in_burst = True
                 return self._advance_burst(final)
-            waiting.popleft()
+            buffered.popleft()
             if not is_linearizable:
                 return self._record_violation(op)
         return None
@@ -153,96 +159,96 @@ class KeyHistory:
         """Apply one event; return False if it is not linearizable. `SearchLimitExceeded` leaves the state unchanged."""
         if kind == "invoke":
             if op.f == "read" and op.outcome != "ok":
-                op.judged = True
+                op.is_checked = True
                 return True  # constrains nothing
-            self.space.invoke(op)
-            self._add_to_journal(op)
+            self.configurations.invoke(op)
+            self._remember_for_witness(op)
             return True
         if op.f == "read" and kind != "ok":
             return True
         is_linearizable = True
         if kind == "ok":
-            is_linearizable = self.space.ok(op)
+            is_linearizable = self.configurations.ok(op)
         elif kind == "fail":
-            is_linearizable = self.space.fail(op)
+            is_linearizable = self.configurations.fail(op)
         else:
-            self.space.info(op)
-        op.judged = True
+            self.configurations.info(op)
+        op.is_checked = True
         self.checked += 1
-        if self.space.certain:
-            self.left_out += len(self.journal)
-            self.journal.clear()
+        if self.configurations.is_certain:
+            self.omitted += len(self.recent_operations)
+            self.recent_operations.clear()
         return is_linearizable
 
-    def _add_to_journal(self, op: Op) -> None:
-        if len(self.journal) == WITNESS_OPS_MAX:
-            self.left_out += 1
-        self.journal.append(op)
+    def _remember_for_witness(self, op: Op) -> None:
+        if len(self.recent_operations) == WITNESS_OPS_MAX:
+            self.omitted += 1
+        self.recent_operations.append(op)
 
     # ---- bursts -----------------------------------------------------------------------------------------------------
 
     def _advance_burst(self, final: bool) -> Violation | None:
         """Search the buffered records for a linearization once nothing is pending, or at the end of the history."""
-        if len(self.waiting) > self.bounds.waiting:
+        if len(self.buffered) > self.bounds.buffered_records_max:
             self.give_up(f"too many concurrent operations on {self.key}")
             return None
-        if not final and (self.open or (len(self.waiting) < self.retry_at and not self._is_value_certain())):
+        if not final and (self.pending or (len(self.buffered) < self.retry_at and not self._is_value_certain())):
             return None
-        if self.retry_at == 2 * len(self.waiting) > 0:
+        if self.retry_at == 2 * len(self.buffered) > 0:
             self._after_burst(final)  # already found linearizable, and no record has arrived since
             return None
-        starts = list(self.space.configs)
-        pending = list(self.space.pending)
-        events = list(self.waiting)
+        starts = list(self.configurations.configs)
+        pending = list(self.configurations.pending)
+        events = list(self.buffered)
         try:
-            if is_burst_linearizable(starts, pending, events, self.effort):
+            if is_burst_linearizable(starts, pending, events, self.step_counter):
                 self._after_burst(final)
                 return None
-            at = find_first_violation(starts, pending, events, self.effort)
+            at = find_first_violation(starts, pending, events, self.step_counter)
         except SearchLimitExceeded as limit_error:
             self.give_up(f"{self.key}: {limit_error}")
             return None
         for kind, op in events[: at + 1]:
             if kind == "invoke":
-                self._add_to_journal(op)
+                self._remember_for_witness(op)
             else:
-                op.judged = True
+                op.is_checked = True
         return self._record_violation(events[at][1])
 
     def _is_value_certain(self) -> bool:
         """Return whether the last operation succeeded in isolation and no indeterminate write can change its value."""
-        events = self.waiting
+        events = self.buffered
         if len(events) < 2 or events[-1][0] != "ok" or events[-2] != ("invoke", events[-1][1]):
             return False
-        involved = (*self.space.pending, *(op for _, op in events))
+        involved = (*self.configurations.pending, *(op for _, op in events))
         return all(op.f == "read" or op.outcome != "info" for op in involved)
 
     def _after_burst(self, final: bool) -> None:
         """Leave burst mode if the value is certain. Otherwise search again when the buffer has doubled."""
-        self.retry_at = 2 * len(self.waiting)
+        self.retry_at = 2 * len(self.buffered)
         if not final and not self._is_value_certain():
             return
-        events = list(self.waiting)
+        events = list(self.buffered)
         self.checked += sum(kind != "invoke" for kind, _ in events)
-        self.left_out += len(self.journal) + sum(kind == "invoke" for kind, _ in events)
-        self.journal.clear()
-        self.space = Configurations(events[-1][1].value, self.effort, self.bounds.thrifty)
-        self.waiting.clear()
-        self.burst = False
+        self.omitted += len(self.recent_operations) + sum(kind == "invoke" for kind, _ in events)
+        self.recent_operations.clear()
+        self.configurations = Configurations(events[-1][1].value, self.step_counter, self.bounds.approximate)
+        self.buffered.clear()
+        self.in_burst = False
         self.retry_at = 0
 
     # ---- verdict ----------------------------------------------------------------------------------------------------
 
     def _record_violation(self, op: Op) -> Violation | None:
         """Record and return a violation. If configurations were dropped, mark the key unknown and return None."""
-        if self.space.partial:
+        if self.configurations.is_incomplete:
             self.violated_us = op.returned_us
             self.give_up(f"{self.key}: cannot check linearizability: too many operations have unknown outcomes")
             return None
         description = _operation_text(op)
         evidence = f"{self.key}: no linearizable order exists for {description} at {op.node or '?'}"
-        earlier = [f"({self.left_out} earlier operations on {self.key})"] if self.left_out else []
-        witness = (*earlier, *(_witness_line(entry, entry is op) for entry in self.journal))
+        earlier = [f"({self.omitted} earlier operations on {self.key})"] if self.omitted else []
+        witness = (*earlier, *(_witness_line(entry, entry is op) for entry in self.recent_operations))
         self.state = VIOLATED
         self.reason = evidence
         self.violated_us = op.returned_us
@@ -253,10 +259,10 @@ class KeyHistory:
         return violation
 
     def _release_memory(self) -> None:
-        self.waiting.clear()
-        self.open.clear()
-        self.journal.clear()
-        self.space = Configurations(effort=self.effort)
+        self.buffered.clear()
+        self.pending.clear()
+        self.recent_operations.clear()
+        self.configurations = Configurations(step_counter=self.step_counter)
 
 
 class LiveChecker:
@@ -269,8 +275,8 @@ class LiveChecker:
         self._retired_checked = 0
         self._unchecked_operations = 0  # operations on keys beyond the key limit
         self._has_forgotten_keys = False
-        self.unknown: dict[str, str] = {}  # key -> why; the first few
-        self.violations: list[Violation] = []  # the first few
+        self.unknown: dict[str, str] = {}  # the first few keys with an unknown result, and the reason for each
+        self.violations: list[Violation] = []  # the first `VIOLATIONS_MAX`
 
     @property
     def state(self) -> str:
@@ -287,7 +293,9 @@ class LiveChecker:
         if self.unknown:
             return next(iter(self.unknown.values()))
         if self._unchecked_operations:
-            return f"{self._unchecked_operations} operations were not checked: the limit is {self._bounds.keys} keys"
+            return (
+                f"{self._unchecked_operations} operations were not checked: the limit is {self._bounds.keys_max} keys"
+            )
         return ""
 
     @property
@@ -298,15 +306,16 @@ class LiveChecker:
     @property
     def steps(self) -> int:
         """The search steps spent on keys that have not been retired."""
-        return sum(key.effort.steps for key in self._keys.values())
+        return sum(key.step_counter.steps for key in self._keys.values())
 
     @property
-    def waiting(self) -> int:
+    def buffered(self) -> int:
         """The number of buffered records."""
-        return sum(len(key.waiting) for key in self._keys.values())
+        return sum(len(key.buffered) for key in self._keys.values())
 
     @property
     def keys(self) -> int:
+        """The number of keys that have not been retired."""
         return len(self._keys)
 
     def feed(self, line: HistoryLine) -> Violation | None:
@@ -315,7 +324,7 @@ class LiveChecker:
         if history is None:
             if line.kind != "invoke":
                 return None
-            if len(self._keys) >= self._bounds.keys or (
+            if len(self._keys) >= self._bounds.keys_max or (
                 self._has_forgotten_keys and line.key not in self._values_of_retired
             ):
                 self._unchecked_operations += 1
@@ -334,12 +343,12 @@ class LiveChecker:
         A key with pending operations or with more than one possible value is kept.
         """
         history = self._keys.get(key)
-        if history is None or history.state != OK or not history.settled:
+        if history is None or history.state != OK or not history.is_settled:
             return
         del self._keys[key]
         self._retired_checked += history.checked
-        self._values_of_retired[key] = history.space.value
-        if len(self._values_of_retired) > self._bounds.resting:
+        self._values_of_retired[key] = history.configurations.value
+        if len(self._values_of_retired) > self._bounds.retired_keys_max:
             del self._values_of_retired[next(iter(self._values_of_retired))]
             # From now on, an unknown key may be a forgotten one, which does not start absent.
             self._has_forgotten_keys = True
@@ -347,7 +356,7 @@ class LiveChecker:
     def idle(self, key: str) -> bool:
         """Return whether `key` has no pending operation."""
         history = self._keys.get(key)
-        return history is None or not history.open
+        return history is None or not history.pending
 
     def forget(self, key: str) -> Violation | None:
         """Finish checking an idle key and free it, even if several values are possible.
@@ -410,7 +419,7 @@ def _operation_text(op: Op) -> str:
 
 def _witness_line(op: Op, culprit: bool) -> str:
     """Format an operation for a witness: its interval in seconds, its node and its outcome within the prefix."""
-    ended = f"{op.returned_us / SECOND:.6f}" if op.judged else "…"
-    outcome = op.outcome if op.judged else "open"
+    end_text = f"{op.returned_us / SECOND:.6f}" if op.is_checked else "…"
+    outcome = op.outcome if op.is_checked else "open"
     mark = "  ← not linearizable" if culprit else ""
-    return f"{op.invoked_us / SECOND:.6f}–{ended}  {_operation_text(op)}  {op.node or '?'}  {outcome}{mark}"
+    return f"{op.invoked_us / SECOND:.6f}–{end_text}  {_operation_text(op)}  {op.node or '?'}  {outcome}{mark}"

@@ -1,9 +1,11 @@
-"""The state graph of one key's possible linearizations, for any model (Wing & Gong 1993; see `search`).
+"""The state graph of one key's possible linearizations, for any model (Wing & Gong 1993).
 
-Successful operations are numbered in completion order. A node is `(state, first, ahead, spent)`:
+`history_checker` searches this graph with `search` for keys that have appends, and for hard registers.
+
+Successful operations are numbered in completion order. A node is `(state, first, done_ahead, done_indeterminate)`:
 - all successful operations before index `first` are linearized;
-- `ahead` has a bit, relative to `first`, for each later one that is linearized;
-- `spent` has a bit for each indeterminate operation that is linearized.
+- `done_ahead` has a bit, relative to `first`, for each later one that is linearized;
+- `done_indeterminate` has a bit for each indeterminate operation that is linearized.
 The size of a node therefore depends on the concurrency, not on the length of the history.
 
 An operation takes effect between its invocation and its completion, so it is eligible only if it was invoked before
@@ -48,14 +50,14 @@ class LinearizationGraph:
     """
 
     def __init__(self, operations: Sequence[Operation]) -> None:
-        self.returned = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.ended)
-        self.indeterminate = [o for o in operations if o.constrains and o.ended == NEVER]
+        self.returned = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.returned_at)
+        self.indeterminate = [o for o in operations if o.constrains and o.returned_at == NEVER]
         self.furthest = self._parts_examined = 0
         self._has_appends = any(o.f == "append" for o in operations)
         self._observing_operations = [n for n, o in enumerate(self.returned) if o.f in ("read", "cas")]
         self._observed = self._observations()
         self._texts = sorted(self._observed)
-        self._equal_unknowns = self._groups_of_equal_unknowns()
+        self._identical_groups = self._group_identical_indeterminate()
         self._index_overlaps()
         self._contributors_by_goal: dict[int, _Contributors] = {}
         self._observable_until = self._last_observers()
@@ -72,7 +74,7 @@ class LinearizationGraph:
         """Return the text used to match a state to observations: by equality, or by prefix if the key has appends."""
         return quoted_content(state) if self._has_appends else state or ""
 
-    def _unseen(self, state: State, first: int) -> bool:
+    def _is_unobservable(self, state: State, first: int) -> bool:
         """Return whether no operation from index `first` on can observe the state."""
         return self._last_observer(self._observable_text(state), first) < first
 
@@ -81,10 +83,10 @@ class LinearizationGraph:
         if not self._has_appends:
             return self._observed.get(text, -1)
         last = -1
-        for place in range(bisect_left(self._texts, text), len(self._texts)):
-            if last >= enough or not self._texts[place].startswith(text):
+        for index in range(bisect_left(self._texts, text), len(self._texts)):
+            if last >= enough or not self._texts[index].startswith(text):
                 break
-            last = max(last, self._observed[self._texts[place]])
+            last = max(last, self._observed[self._texts[index]])
         return last
 
     def _last_observers(self) -> list[int]:
@@ -105,93 +107,111 @@ class LinearizationGraph:
         return observers
 
     @property
-    def work(self) -> int:
+    def look_ahead_steps(self) -> int:
         """The cost of look-ahead so far, in steps."""
         return self._parts_examined // PARTS_PER_STEP
 
     def _index_overlaps(self) -> None:
         """List the reads and mutations that are pending at each completion."""
-        begins = sorted(range(len(self.returned)), key=lambda n: self.returned[n].begun)
+        by_invocation = sorted(range(len(self.returned)), key=lambda n: self.returned[n].invoked_at)
         self._reads: list[list[int]] = []
-        self._changes: list[list[int]] = []
-        self._unknowns_begun: list[int] = []  # the number of indeterminate operations invoked by then
+        self._mutations: list[list[int]] = []
+        self._indeterminate_invoked: list[int] = []  # the number of indeterminate operations invoked by then
         pending: dict[int, None] = {}
-        begun = unknowns = listed = 0
+        invoked_count = indeterminate_count = listed = 0
         for number, operation in enumerate(self.returned):
-            while begun < len(begins) and self.returned[begins[begun]].begun < operation.ended:
-                pending[begins[begun]] = None
-                begun += 1
-            while unknowns < len(self.indeterminate) and self.indeterminate[unknowns].begun < operation.ended:
-                unknowns += 1
+            while (
+                invoked_count < len(by_invocation)
+                and self.returned[by_invocation[invoked_count]].invoked_at < operation.returned_at
+            ):
+                pending[by_invocation[invoked_count]] = None
+                invoked_count += 1
+            while (
+                indeterminate_count < len(self.indeterminate)
+                and self.indeterminate[indeterminate_count].invoked_at < operation.returned_at
+            ):
+                indeterminate_count += 1
             listed += len(pending)
             if listed > OVERLAPS_MAX:
                 raise SearchLimitExceeded("too many operations overlap")
             self._reads.append([n for n in pending if self.returned[n].f == "read"])
-            self._changes.append(sorted(n for n in pending if self.returned[n].f != "read"))
-            self._unknowns_begun.append(unknowns)
+            self._mutations.append(sorted(n for n in pending if self.returned[n].f != "read"))
+            self._indeterminate_invoked.append(indeterminate_count)
             del pending[number]
         # After the last completion, only indeterminate operations can take effect.
         self._reads.append([])
-        self._changes.append([])
-        self._unknowns_begun.append(len(self.indeterminate))
+        self._mutations.append([])
+        self._indeterminate_invoked.append(len(self.indeterminate))
 
     # ---- state graph ------------------------------------------------------------------------------------------------
 
     def normalize(self, node: Node) -> Node:
         """Linearize the eligible reads of the current state, advance `first`, and merge an unobservable state."""
-        state, first, ahead, spent = node
+        state, first, done_ahead, done_indeterminate = node
         while first < len(self.returned):
             for number in self._reads[first]:
                 bit = 1 << (number - first)
-                if not ahead & bit and self.returned[number].value == state:
-                    ahead |= bit
-            if not ahead & 1:
+                if not done_ahead & bit and self.returned[number].value == state:
+                    done_ahead |= bit
+            if not done_ahead & 1:
                 break
-            passed = (~ahead & (ahead + 1)).bit_length() - 1  # ones at the low end
+            passed = (~done_ahead & (done_ahead + 1)).bit_length() - 1  # ones at the low end
             first = first + passed
-            ahead = ahead >> passed
+            done_ahead = done_ahead >> passed
         self.furthest = max(self.furthest, first)
-        if state != UNSEEN and self._unseen(state, first):
+        if state != UNSEEN and self._is_unobservable(state, first):
             state = UNSEEN
-        return state, first, ahead, spent
+        return state, first, done_ahead, done_indeterminate
 
     def is_complete(self, node: Node) -> bool:
         return node[1] == len(self.returned)
 
     def successors(self, node: Node) -> list[Node]:
         """Return the nodes reached by linearizing one more mutation. The most promising one is last."""
-        state, first, ahead, spent = node
-        goal = self._next_observation(first, ahead)
-        hidden = sum(1 << (number - first) for number in self._changes[first] if self._observable_until[number] < first)
+        state, first, done_ahead, done_indeterminate = node
+        goal = self._next_observation(first, done_ahead)
+        hidden = sum(
+            1 << (number - first) for number in self._mutations[first] if self._observable_until[number] < first
+        )
         ranked: list[tuple[int, int, Node]] = []
-        for number in self._changes[first]:
+        for number in self._mutations[first]:
             bit = 1 << (number - first)
             operation = self.returned[number]
-            after = None if ahead & bit else self._state_after(state, operation)
+            after = None if done_ahead & bit else self._state_after(state, operation)
             if after is not None:
                 linearized = bit | hidden if operation.f == "write" else bit
-                ranked.append((self._rank(after[0], goal), number, (after[0], first, ahead | linearized, spent)))
-        for number, after in self._steps_of_unknowns(state, first, spent):
-            ranked.append((2 + self._rank(after[0], goal), number, (after[0], first, ahead, spent | 1 << number)))
+                ranked.append(
+                    (self._rank(after[0], goal), number, (after[0], first, done_ahead | linearized, done_indeterminate))
+                )
+        for number, after in self._indeterminate_successors(state, first, done_indeterminate):
+            ranked.append(
+                (
+                    2 + self._rank(after[0], goal),
+                    number,
+                    (after[0], first, done_ahead, done_indeterminate | 1 << number),
+                )
+            )
         if self._has_appends:
             ranked = [choice for choice in ranked if self._is_viable(choice[2])]
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
 
-    def _steps_of_unknowns(self, state: State, first: int, spent: int) -> list[tuple[int, tuple[State]]]:
+    def _indeterminate_successors(
+        self, state: State, first: int, done_indeterminate: int
+    ) -> list[tuple[int, tuple[State]]]:
         """Return the indeterminate operations that would change the state. Of identical ones, only the oldest."""
-        free = ((1 << self._unknowns_begun[first]) - 1) & ~spent
+        free = ((1 << self._indeterminate_invoked[first]) - 1) & ~done_indeterminate
         found: list[tuple[int, tuple[State]]] = []
         if not free:
             return found
-        for kind, operation in self._equal_unknowns:
+        for kind, operation in self._identical_groups:
             left = kind & free
             after = self._state_after(state, operation) if left else None
             if after is not None and after[0] != state:
                 found.append(((left & -left).bit_length() - 1, after))
         return found
 
-    def _groups_of_equal_unknowns(self) -> list[tuple[int, Operation]]:
+    def _group_identical_indeterminate(self) -> list[tuple[int, Operation]]:
         """Group identical indeterminate operations. Return each group's mask and one representative."""
         found: dict[tuple[str, State, State], int] = {}
         of_kind: dict[tuple[str, State, State], Operation] = {}
@@ -202,6 +222,7 @@ class LinearizationGraph:
         return [(bits, of_kind[kind]) for kind, bits in found.items()]
 
     def _state_after(self, state: State, operation: Operation) -> tuple[State] | None:
+        """Return the state after the operation, or None if it cannot apply. The tuple allows an absent state."""
         try:
             return (step(state, operation.f, operation.value, operation.expect),)
         except Impossible:
@@ -209,11 +230,11 @@ class LinearizationGraph:
 
     # ---- heuristics and pruning -------------------------------------------------------------------------------------
 
-    def _next_observation(self, first: int, ahead: int) -> int:
+    def _next_observation(self, first: int, done_ahead: int) -> int:
         """Return the index of the next read or CAS that is not yet linearized, or -1."""
-        for place in range(bisect_left(self._observing_operations, first), len(self._observing_operations)):
-            number = self._observing_operations[place]
-            if not ahead >> (number - first) & 1:
+        for index in range(bisect_left(self._observing_operations, first), len(self._observing_operations)):
+            number = self._observing_operations[index]
+            if not done_ahead >> (number - first) & 1:
                 return number
         return -1
 
@@ -233,26 +254,26 @@ class LinearizationGraph:
 
     def _is_viable(self, node: Node) -> bool:
         """Return False if an upcoming observation has become unreachable. Valid only for keys with appends."""
-        _, first, ahead, _ = node
-        place = bisect_left(self._observing_operations, first)
+        _, first, done_ahead, _ = node
+        index = bisect_left(self._observing_operations, first)
         examined = 0
-        look_ahead = min(len(self._reads[first]) + len(self._changes[first]), LOOK_AHEAD_MAX)
-        while place < len(self._observing_operations) and examined < look_ahead:
-            goal = self._observing_operations[place]
-            if not ahead >> (goal - first) & 1:
+        look_ahead = min(len(self._reads[first]) + len(self._mutations[first]), LOOK_AHEAD_MAX)
+        while index < len(self._observing_operations) and examined < look_ahead:
+            goal = self._observing_operations[index]
+            if not done_ahead >> (goal - first) & 1:
                 examined += 1
                 if not self._can_value_still_arise(node, goal):
                     return False
-            place += 1
+            index += 1
         return True
 
     def _can_value_still_arise(self, node: Node, goal: int) -> bool:
         """Return whether appends can produce the value that `goal` observes, from this state or after a write."""
-        state, first, ahead, spent = node
+        state, first, done_ahead, done_indeterminate = node
         contributors = self._contributors_to(goal, first)
         self._parts_examined += 1 + len(contributors.returned) + len(contributors.indeterminate)
-        left = [o for n, o in contributors.returned if n >= first and not ahead >> (n - first) & 1]
-        left += [o for n, o in contributors.indeterminate if not spent >> n & 1]
+        left = [o for n, o in contributors.returned if n >= first and not done_ahead >> (n - first) & 1]
+        left += [o for n, o in contributors.indeterminate if not done_indeterminate >> n & 1]
         bases = [quoted_content(state), *(quoted_content(o.value) for o in left if o.f != "append")]
         pieces = [quoted_content(o.value) for o in left if o.f == "append"]
         return any(may_become(base, contributors.wanted, pieces) for base in bases)
@@ -262,8 +283,8 @@ class LinearizationGraph:
         contributors = self._contributors_by_goal.get(goal)
         if contributors is None or contributors.first > first:
             wanted = quoted_content(self._value_to_observe(goal))
-            returned = [(n, self.returned[n]) for n in dict.fromkeys((*range(first, goal), *self._changes[goal]))]
-            indeterminate = list(enumerate(self.indeterminate[: self._unknowns_begun[goal]]))
+            returned = [(n, self.returned[n]) for n in dict.fromkeys((*range(first, goal), *self._mutations[goal]))]
+            indeterminate = list(enumerate(self.indeterminate[: self._indeterminate_invoked[goal]]))
             parts = [[(n, o) for n, o in some if may_contribute_to(o, wanted)] for some in (returned, indeterminate)]
             contributors = self._contributors_by_goal[goal] = _Contributors(wanted, first, *parts)
         return contributors
@@ -293,7 +314,7 @@ class ReachableStates(LinearizationGraph):
         self.states: dict[State, None] = {}
         self.last: dict[State, None] = {}
 
-    def _unseen(self, state: State, first: int) -> bool:
+    def _is_unobservable(self, state: State, first: int) -> bool:
         """Never merge states."""
         return False
 
@@ -319,12 +340,12 @@ class LinearizationSearch:
 
     @property
     def steps(self) -> int:
-        return self._search.steps + self._graph.work
+        return self._search.steps + self._graph.look_ahead_steps
 
     @property
     def stuck(self) -> int:
         """The position of the first completion that the search has not passed."""
-        return self._graph.returned[self._graph.furthest].ended
+        return self._graph.returned[self._graph.furthest].returned_at
 
     def advance(self, steps: int) -> bool | None:
         """Continue like `Search.advance`, possibly exceeding `steps` slightly."""

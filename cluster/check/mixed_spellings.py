@@ -33,7 +33,7 @@ def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
     for key, operations in by_key.items():
         first = names.setdefault(_visible_text(key), operations[0])
         if first.key != key:
-            problem = f"{operations[0].said} of key {key}, but line {first.line} has key {first.key}"
+            problem = f"{operations[0].name} of key {key}, but line {first.line} has key {first.key}"
             raise Malformed(operations[0].line, problem + _spelling_advice(key, first.key))
         if not any(o.f == "append" for o in operations):
             _reject_mixed_values(operations)
@@ -50,7 +50,7 @@ def _reject_mixed_values(operations: Iterable[Operation]) -> None:
     written_by_canonical = {_canonical_value(value): value for value in written_lines if value is not None}
     for value, operation in unwritten.items():
         similar = written_by_canonical.get(_canonical_value(value))
-        problem = f"this {operation.said} {'returned' if operation.f == 'read' else 'expected'} {value}"
+        problem = f"this {operation.name} {'returned' if operation.f == 'read' else 'expected'} {value}"
         if similar is not None:
             raise Malformed(
                 operation.line,

@@ -1,4 +1,4 @@
-"""The sequential model of one key: read, write, compare-and-set and append.
+"""The sequential model of one key: the effect of a read, write, compare-and-set or append on the key's state.
 
 States and values are canonical EDN text (`formats.edn.edn_text`), or None for absent, so that 1 and "1" differ. An
 append extends a string or adds an element to a list; the key's values determine which. For a key with appends, absent,
@@ -17,7 +17,7 @@ State = str | None
 EMPTY = ('""', "[]")
 # Represents every state that no remaining operation can observe. It is not valid EDN, so it matches no value.
 UNSEEN = "\0"
-ALWAYS = 1 << 62
+ALWAYS = 1 << 62  # an index after every operation
 OBSERVED_CHARS_MAX = 1_000_000
 
 
@@ -97,7 +97,7 @@ def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     operations = list(operations)
     has_appends = any(operation.f == "append" for operation in operations)
     if has_appends:
-        _prepare_growing(operations)
+        _normalize_appended_values(operations)
     elif model == "kv" and not any(
         operation.f in ("write", "cas") and operation.value == '""' for operation in operations
     ):
@@ -107,7 +107,7 @@ def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     return has_appends
 
 
-def _prepare_growing(operations: list[Operation]) -> None:
+def _normalize_appended_values(operations: list[Operation]) -> None:
     """Normalize the values of a key with appends. Raise `Malformed` if they mix lists and strings."""
     full_values = [value for o in operations if o.f != "append" for value in (o.value, o.expect) if value is not None]
     pieces = [o.value or "" for o in operations if o.f == "append"]
@@ -122,7 +122,7 @@ def _prepare_growing(operations: list[Operation]) -> None:
             if value is not None and value[0] != opening:
                 expected_type = "a list" if is_list else "text"
                 raise Malformed(
-                    operation.line, f"{operation.said} of {value}, but appends to this key require {expected_type}"
+                    operation.line, f"{operation.name} of {value}, but appends to this key require {expected_type}"
                 )
         operation.value = None if operation.value in EMPTY else operation.value
         operation.expect = None if operation.expect in EMPTY else operation.expect

@@ -1,4 +1,4 @@
-"""Checks exactly-once execution by counting the effects of each key. Duplicate and missing effects are separate."""
+"""Checks exactly-once execution: every expected key, such as an order ID, must have exactly one side effect."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class OnceCount(msgspec.Struct, frozen=True):
     Attributes:
         extra: The number of effects beyond the first, by key.
         missing: Expected keys without an effect.
-        strange: Keys with an effect that were not expected.
+        unexpected: Keys with an effect that were not expected.
     """
 
     extra: dict[str, int]

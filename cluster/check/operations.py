@@ -28,7 +28,7 @@ NEVER = 1 << 62
 # Operation name in a history -> model function. `delete` is a write of absent.
 REGISTER = {"read": "read", "write": "write", "cas": "cas"}
 KV = {**REGISTER, "get": "read", "put": "write", "append": "append", "delete": "delete", "del": "delete"}
-_MICRO = ("r", "w", "append")  # the operations within a transaction
+_TRANSACTION_STEPS = ("r", "w", "append")  # the operations within a transaction
 MODELS = {"register": REGISTER, "cas-register": REGISTER, "kv": KV}
 
 
@@ -36,26 +36,29 @@ class Operation(msgspec.Struct, gc=False, eq=False):
     """An invocation and its completion. Values are canonical EDN text, or None for absent.
 
     Attributes:
-        begun: The position of the invocation.
-        said: The operation name used in the history, such as "get". `f` is its model function, such as "read".
-        told: The position of the completion record of any type; `NEVER` while pending.
-        ended: The position by which it has taken effect or failed; `NEVER` if pending or indeterminate.
+        number: The operation's index among all operations, in invocation order.
+        invoked_at: The position of the invocation.
+        line: The line of the invocation in the history file.
+        name: The operation name used in the history, such as "get". `f` is its model function, such as "read".
+        completed_at: The position of the completion record, whether `ok`, `fail` or `info`; `NEVER` while pending.
+        returned_at: The position of an `ok` or `fail` completion; `NEVER` if pending or indeterminate.
+        outcome: "ok", "fail" or "info"; "" while pending.
         value: The value written, appended or read.
         expect: The expected value of a compare-and-set.
     """
 
     number: int
-    begun: int
+    invoked_at: int
     process: str
     line: int
-    said: str
+    name: str
     f: str
     key: str
     node: str
     invoked_ns: int | None
     returned_ns: int | None = None
-    told: int = NEVER
-    ended: int = NEVER
+    completed_at: int = NEVER
+    returned_at: int = NEVER
     outcome: str = ""
     value: str | None = None
     expect: str | None = None
@@ -65,24 +68,24 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         """Whether the operation affects linearizability. Failed operations and reads without a result do not."""
         return self.outcome == "ok" or (self.outcome != "fail" and self.f != "read")
 
-    def until(self, place: int) -> Operation:
-        """Return the operation as of position `place`: pending, if it completed later."""
-        if self.told <= place:
+    def as_of(self, position: int) -> Operation:
+        """Return the operation as of position `position`: pending, if it completed later."""
+        if self.completed_at <= position:
             return self
         pending = copy(self)
-        pending.told = NEVER
-        pending.ended = NEVER
+        pending.completed_at = NEVER
+        pending.returned_at = NEVER
         pending.outcome = ""
         return pending
 
     def __repr__(self) -> str:
         expected = f"{self.expect} → " if self.expect else ""
-        return f"{self.said} {expected}{self.value} [{self.begun}, {self.ended}] {self.outcome}"
+        return f"{self.name} {expected}{self.value} [{self.invoked_at}, {self.returned_at}] {self.outcome}"
 
 
-def history_prefix(operations: Iterable[Operation], place: int) -> list[Operation]:
-    """Return the prefix of the history up to position `place`."""
-    return [operation.until(place) for operation in operations if operation.begun <= place]
+def history_prefix(operations: Iterable[Operation], position: int) -> list[Operation]:
+    """Return the prefix of the history up to position `position`."""
+    return [operation.as_of(position) for operation in operations if operation.invoked_at <= position]
 
 
 class Operations(msgspec.Struct, frozen=True):
@@ -91,7 +94,7 @@ class Operations(msgspec.Struct, frozen=True):
     Attributes:
         by_key: The operations of each key, in invocation order.
         completed: How many of the `count` operations returned ok.
-        passed_over: The number of skipped items, by reason (a plural noun phrase).
+        skipped: The number of skipped items, by reason (a plural noun phrase).
     """
 
     model: str
@@ -109,17 +112,17 @@ def build_operations(entries: Iterable[HistoryEntry], model: str = "", passed: S
     Entries from an iterator are released as they are consumed, so a long history is not held in memory twice.
     """
     remaining = list(entries)
-    model = _model_of(remaining, model)
+    model = _select_model(remaining, model)
     remaining = sort_entries(remaining)
     builder = _OperationBuilder(model, detect_key_layout(remaining, KV), SkipReasons() if passed is None else passed)
     remaining.reverse()
     while remaining:
         entry = remaining.pop()
         if entry.process is not None:
-            builder.take(entry)
+            builder.add_entry(entry)
         elif entry.f == "reset":
             builder.reset()
-    return builder.finished(model)
+    return builder.build(model)
 
 
 def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, passed: SkipReasons) -> Operations | None:
@@ -131,7 +134,7 @@ def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, pass
     builder = _OperationBuilder(model or "kv", KeyLayout(), passed)
     operation_names: set[str] = set()
     before: HistoryEntry | None = None
-    named = 0  # the first line whose record names a key
+    key_field_line = 0  # the first line whose record names a key
     try:
         for entry in entries:
             if before is not None and not is_in_order(before, entry):
@@ -147,19 +150,19 @@ def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, pass
                 operation_names.add(entry.f)
             if entry.kind == "invoke":
                 if builder.count == 0 and entry.key is not None:
-                    named = entry.line
-                    builder.keying = KeyLayout(named=named)
-                if (entry.key is None) == bool(named) or (
+                    key_field_line = entry.line
+                    builder.key_layout = KeyLayout(key_field_line=key_field_line)
+                if (entry.key is None) == bool(key_field_line) or (
                     type(entry.value) is tuple and is_key_value_pair(entry.value, known[entry.f])
                 ):
                     return None
-            builder.take(entry)
+            builder.add_entry(entry)
     except Malformed:
         return None
-    return builder.finished(model or ("register" if operation_names <= REGISTER.keys() else "kv"))
+    return builder.build(model or ("register" if operation_names <= REGISTER.keys() else "kv"))
 
 
-def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
+def _select_model(entries: Iterable[HistoryEntry], model: str) -> str:
     """Return `model`, or infer one if it is empty. Raise `Malformed` for the first unsupported operation."""
     operation_names = {entry.f for entry in entries if entry.process is not None}
     model = model or ("register" if operation_names <= REGISTER.keys() else "kv")
@@ -182,38 +185,38 @@ class _OperationBuilder:
 
     def __init__(self, model: str, key_layout: KeyLayout, passed: SkipReasons) -> None:
         self._model_functions = MODELS[model]
-        self.keying = key_layout
+        self.key_layout = key_layout
         self._open_operations: dict[str, Operation] = {}
         self._key_names: dict[str, str] = {}  # cache of `_key_name` for string keys
-        self._place = self._resets = self.count = self.completed = 0
+        self._position = self._resets = self.count = self.completed = 0
         self.by_key: dict[str, list[Operation]] = {}
         self.passed = passed
         self.emptied: set[str] = set()
 
-    def take(self, entry: HistoryEntry) -> None:
+    def add_entry(self, entry: HistoryEntry) -> None:
         """Start an operation for an invocation, or complete the pending one. Raise `Malformed`."""
         process = str(entry.process)
         known = self._open_operations.get(process)
-        self._place += 1
-        if self._place == entry.line:
-            self._place = entry.line  # share the int object to save memory
+        self._position += 1
+        if self._position == entry.line:
+            self._position = entry.line  # share the int object to save memory
         if entry.kind == "invoke":
             if known is not None:
                 raise Malformed(
                     entry.line,
                     f"process {process} invokes {entry.f} "
-                    f"while its {known.said} from line {known.line} is still pending",
+                    f"while its {known.name} from line {known.line} is still pending",
                 )
             self._open_operations[process] = self._invoked_operation(entry)
             return
         if known is None:
             raise Malformed(entry.line, f"{entry.kind} by process {process}, which has no pending operation")
-        if known.said != entry.f:
+        if known.name != entry.f:
             raise Malformed(
-                entry.line, f"{entry.kind} of {entry.f} by process {process}, whose pending operation is a {known.said}"
+                entry.line, f"{entry.kind} of {entry.f} by process {process}, whose pending operation is a {known.name}"
             )
         del self._open_operations[process]
-        self._record_return(known, entry)
+        self._record_completion(known, entry)
 
     def reset(self) -> None:
         """Abandon the pending operations, and treat every key as a new one from here on."""
@@ -221,7 +224,7 @@ class _OperationBuilder:
         self._key_names.clear()
         self._resets += 1
 
-    def finished(self, model: str) -> Operations:
+    def build(self, model: str) -> Operations:
         return Operations(model, self.by_key, self.count, self.completed, dict(self.passed), frozenset(self.emptied))
 
     def _invoked_operation(self, entry: HistoryEntry) -> Operation:
@@ -231,13 +234,13 @@ class _OperationBuilder:
                 entry.line,
                 f"{entry.f} of {edn_text(entry.value)[:40]} is a transaction: only single-key operations are supported",
             )
-        key, value = self.keying.split_invocation(entry)
+        key, value = self.key_layout.split_invocation(entry)
         operation = Operation(
             number=self.count,
-            begun=self._place,
+            invoked_at=self._position,
             process=str(entry.process),
             line=entry.line,
-            said=entry.f,
+            name=entry.f,
             f="write" if f == "delete" else f,
             key=self._key_name(key),
             node=entry.node,
@@ -256,13 +259,13 @@ class _OperationBuilder:
         self.by_key.setdefault(operation.key, []).append(operation)
         return operation
 
-    def _record_return(self, operation: Operation, entry: HistoryEntry) -> None:
+    def _record_completion(self, operation: Operation, entry: HistoryEntry) -> None:
         operation.outcome = entry.kind
         operation.returned_ns = entry.time_ns
         operation.node = entry.node or operation.node
-        operation.told = self._place
+        operation.completed_at = self._position
         if entry.kind != "info":
-            operation.ended = self._place
+            operation.returned_at = self._position
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(
                 entry.line,
@@ -274,7 +277,7 @@ class _OperationBuilder:
             self._record_result(operation, entry)
 
     def _record_result(self, operation: Operation, entry: HistoryEntry) -> None:
-        key, value = self.keying.split_completion(entry, operation.f)
+        key, value = self.key_layout.split_completion(entry, operation.f)
         if operation.f == "read" and isinstance(value, MissingValue):
             raise Malformed(entry.line, f"{entry.f} returned ok without a value{_misnamed_value_hint(value)}")
         # The result of a mutation is read as `[key value]` only if it repeats the requested value.
@@ -329,9 +332,9 @@ def _repeats_request(operation: Operation, value: Any) -> bool:
 
 
 def _misnamed_value_hint(value: Any) -> str:
-    if not isinstance(value, MissingValue) or not value.instead:
+    if not isinstance(value, MissingValue) or not value.candidate_field:
         return ""
-    return f": if `{value.instead}` holds the value, rename it to `value`; use null for an absent key"
+    return f": if `{value.candidate_field}` holds the value, rename it to `value`; use null for an absent key"
 
 
 def _is_transaction(value: Any) -> bool:
@@ -339,5 +342,5 @@ def _is_transaction(value: Any) -> bool:
     return (
         type(value) is tuple
         and len(value) > 0
-        and all(type(o) is tuple and len(o) == 3 and name_of(o[0]) in _MICRO for o in value)
+        and all(type(o) is tuple and len(o) == 3 and name_of(o[0]) in _TRANSACTION_STEPS for o in value)
     )

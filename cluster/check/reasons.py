@@ -21,7 +21,7 @@ INITIAL = "initial"
 class Reason(msgspec.Struct, frozen=True):
     """Why `value` cannot have been observed.
 
-    `kind` is one of:
+    `kind` is one of the following. `operation` is None only for "unwritten".
         "unwritten": No operation wrote the value.
         "failed": Only `operation` wrote it, and that failed.
         "later": Only `operation` wrote it, and that was invoked afterwards.
@@ -46,7 +46,7 @@ def find_reason(violation: KeyViolation, operations: Sequence[Operation], shown:
         return None
     value = observed_value(culprit)
     writers = [o for o in operations if o is not culprit and o.f != "read" and _may_have_written(o, value)]
-    before = [o for o in writers if o.begun < culprit.ended]
+    before = [o for o in writers if o.invoked_at < culprit.returned_at]
     if value in violation.starts or any(o.outcome != "fail" for o in before):
         if violation.grows:
             return None
@@ -75,7 +75,7 @@ def _initial_value_conflict(
 def _needs_initial_value(observer: Operation, operations: Sequence[Operation]) -> bool:
     """Return whether no write can have produced the value that `observer` saw."""
     writes = (o for o in operations if o.number != observer.number and o.f != "read" and o.outcome != "fail")
-    return not any(o.begun < observer.ended and o.value == observed_value(observer) for o in writes)
+    return not any(o.invoked_at < observer.returned_at and o.value == observed_value(observer) for o in writes)
 
 
 def _may_have_written(operation: Operation, value: State) -> bool:
@@ -88,7 +88,7 @@ def _overwritten_reason(
     culprit: Operation, value: State, writers: Sequence[Operation], shown: Sequence[Operation]
 ) -> Reason | None:
     """Find a mutation that ran entirely after every write of `value` and before the culprit."""
-    last_written_at = max((o.ended for o in writers), default=-1)
-    changes = [o for o in shown if o.f != "read" and o.outcome == "ok" and o.value != value]
-    later = [o for o in changes if o.begun > last_written_at and o.ended < culprit.begun]
+    last_written_at = max((o.returned_at for o in writers), default=-1)
+    mutations = [o for o in shown if o.f != "read" and o.outcome == "ok" and o.value != value]
+    later = [o for o in mutations if o.invoked_at > last_written_at and o.returned_at < culprit.invoked_at]
     return Reason(OVERWRITTEN, value, later[0]) if later else None

@@ -1,7 +1,8 @@
 """Tracks every configuration that a register's history allows (just-in-time linearization: Lowe 2017, §4).
 
-A configuration is `(state, done, maybe_hidden)`: the register's value, a mask of the pending operations that are
-already linearized, and a mask of the pending reads and writes that may have taken effect just before the last write.
+A *configuration* is one way in which the history so far can be linearized: `(state, done, maybe_hidden)`. `state` is
+the register's value, and `done` is a mask of the pending operations that are already linearized. `maybe_hidden` is a
+mask of the pending reads and writes that may have taken effect just before the last write, which *hides* their effect.
 
 Algorithm:
 - An operation is linearized as late as possible: when it completes, or when another completion needs it.
@@ -12,8 +13,8 @@ Algorithm:
 - An indeterminate operation stays pending forever, and is linearized only where it is needed.
 - Identical indeterminate operations are interchangeable, so the lowest bit is always used first. Otherwise each of
   them would double the number of configurations.
-- With `thrifty`, a large set drops the configurations that use more indeterminate operations than others, and sets
-  `partial`. Success is then still a proof, but failure is not. Without this, long histories over few values slow down.
+- With `approximate`, a large set drops the configurations that use more indeterminate operations than others, and sets
+  `is_incomplete`. Success is then still a proof, but failure is not. This keeps long histories over few values fast.
 
 Invariants:
 - `SearchLimitExceeded` leaves the configurations unchanged.
@@ -39,24 +40,24 @@ from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024
-# Limits on retained configurations and on steps per completion. With more than `CROWD` pending operations, the lower
-# limits apply, because searching for one linearization (see `burst`) is then cheaper.
+# Limits on retained configurations and on steps per completion. With more than `HIGH_CONCURRENCY` pending
+# operations, the lower limits apply, because searching for one linearization (see `burst`) is then cheaper.
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
-CROWD = 32
+HIGH_CONCURRENCY = 32
 # The number of reached configurations that a new one is tested against for dominance.
 DOMINANCE_CANDIDATES_MAX = 32
-CROWD_CONFIGS_MAX = 64
-CROWD_STEPS_MAX = 500
-# With `thrifty`: the number of configurations above which some are dropped, and of identical indeterminate operations.
-THRIFTY_CONFIGS = 16
-THRIFTY_UNKNOWNS = 16
+HIGH_CONCURRENCY_CONFIGS_MAX = 64
+HIGH_CONCURRENCY_STEPS_MAX = 500
+# With `approximate`: the most configurations, and the most identical indeterminate operations, before some are dropped.
+APPROXIMATE_CONFIGS_MAX = 16
+APPROXIMATE_INDETERMINATE_MAX = 16
 
 
 class Op:
     """A register operation. `value` is the value written or read; `expect` is the expected value of a CAS."""
 
-    __slots__ = ("bit", "expect", "f", "invoked_us", "judged", "node", "outcome", "process", "returned_us", "value")
+    __slots__ = ("bit", "expect", "f", "invoked_us", "is_checked", "node", "outcome", "process", "returned_us", "value")
 
     def __init__(self, f: str, process: int, node: str, invoked_us: Micros, value: Value, expect: Value = None) -> None:
         self.f = f
@@ -67,32 +68,33 @@ class Op:
         self.expect = expect
         self.outcome = ""  # "" while pending, then "ok", "fail" or "info"
         self.returned_us: Micros = 0
-        self.judged = False  # whether the checker has processed its completion
-        self.bit = 0
+        self.is_checked = False  # whether the checker has processed its completion
+        self.bit = 0  # its bit in the masks of a configuration, while it is pending
 
 
 class Configurations:
-    """The configurations of one register with initial value `state`. Search steps are counted in `effort`."""
+    """The configurations of one register with initial value `state`. Search steps are counted in `step_counter`."""
 
     __slots__ = (
-        *("_cas_from", "_effort", "_info", "_masks", "_ops", "_reads_of", "_thrifty", "_unknown_from", "_writes_of"),
-        *("configs", "partial"),
+        *("_cas_from", "_step_counter", "_indeterminate", "_masks", "_ops", "_reads_of", "_approximate"),
+        *("_indeterminate_cas_from", "_writes_of"),
+        *("configs", "is_incomplete"),
     )
 
-    def __init__(self, state: Value = None, effort: StepCounter | None = None, thrifty: bool = False) -> None:
-        self._effort = effort or StepCounter()
-        self._thrifty = thrifty
-        self.partial = False
+    def __init__(self, state: Value = None, step_counter: StepCounter | None = None, approximate: bool = False) -> None:
+        self._step_counter = step_counter or StepCounter()
+        self._approximate = approximate
+        self.is_incomplete = False
         self.configs: Configs = {(state, 0, 0): None}
         self._ops: dict[int, Op] = {}
         self._masks = {"read": 0, "write": 0, "cas": 0}
-        self._info = 0
+        self._indeterminate = 0  # the mask of the indeterminate operations
         # Masks of pending operations, by the value that they write, expect or read.
         self._writes_of: dict[Value, int] = {}
         self._cas_from: dict[Value, int] = {}
         self._reads_of: dict[Value, int] = {}
         # Masks of indeterminate CAS operations, by expected value and then by new value.
-        self._unknown_from: dict[Value, dict[Value, int]] = {}
+        self._indeterminate_cas_from: dict[Value, dict[Value, int]] = {}
 
     @property
     def pending(self) -> Iterable[Op]:
@@ -101,21 +103,21 @@ class Configurations:
     @property
     def quiet(self) -> bool:
         """Whether every pending operation is indeterminate."""
-        return len(self._ops) == self._info.bit_count()
+        return len(self._ops) == self._indeterminate.bit_count()
 
     @property
-    def _crowded(self) -> bool:
-        return len(self._ops) - self._info.bit_count() > CROWD
+    def _is_highly_concurrent(self) -> bool:
+        return len(self._ops) - self._indeterminate.bit_count() > HIGH_CONCURRENCY
 
     @property
-    def certain(self) -> bool:
+    def is_certain(self) -> bool:
         """Whether one configuration remains and nothing is pending, so that earlier history is irrelevant."""
         return not self._ops and len(self.configs) == 1
 
     @property
     def value(self) -> Value:
-        """The register's value. Valid only while `certain`."""
-        assert self.certain
+        """The register's value. Valid only while `is_certain`."""
+        assert self.is_certain
         return next(iter(self.configs))[0]
 
     def same_as(self, other: Configurations) -> bool:
@@ -180,15 +182,15 @@ class Configurations:
             bit = op.bit
             self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
         else:
-            self._info |= op.bit
+            self._indeterminate |= op.bit
             if op.f == "write":
-                equals = self._writes_of[op.value] & self._info
+                identical = self._writes_of[op.value] & self._indeterminate
             else:
-                kinds = self._unknown_from.setdefault(op.expect, {})
-                equals = kinds[op.value] = kinds.get(op.value, 0) | op.bit
-            if equals != op.bit:
-                self.configs = {canonicalize(config, equals): None for config in self.configs}
-            self._forget_spent_unknowns(equals)
+                kinds = self._indeterminate_cas_from.setdefault(op.expect, {})
+                identical = kinds[op.value] = kinds.get(op.value, 0) | op.bit
+            if identical != op.bit:
+                self.configs = {canonicalize(config, identical): None for config in self.configs}
+            self._forget_linearized_indeterminate(identical)
             self.configs = self._pruned(self.configs)
 
     def forget(self, process: int) -> None:
@@ -199,26 +201,27 @@ class Configurations:
 
     def _forget(self, op: Op) -> None:
         bit = op.bit
-        if self._info & bit and op.f == "cas":
-            self._unknown_from[op.expect][op.value] &= ~bit
-        self._info &= ~bit
+        if self._indeterminate & bit and op.f == "cas":
+            self._indeterminate_cas_from[op.expect][op.value] &= ~bit
+        self._indeterminate &= ~bit
         self._remove_pending(op, {(s, d & ~bit, t & ~bit): None for s, d, t in self.configs})
 
-    def _forget_spent_unknowns(self, equals: int) -> None:
-        """Drop the operations in `equals` that every configuration has linearized, and the excess if `thrifty`."""
-        spent = equals
+    def _forget_linearized_indeterminate(self, identical: int) -> None:
+        """Drop the `identical` operations that every configuration has linearized. If `approximate`, cap the rest."""
+        spent = identical
         for _, done, _ in self.configs:
             spent &= done
         for bit in split_bits(spent):
             self._forget(self._ops[bit])
-        left = equals & ~spent
-        if self._thrifty and left.bit_count() > THRIFTY_UNKNOWNS:
+        left = identical & ~spent
+        if self._approximate and left.bit_count() > APPROXIMATE_INDETERMINATE_MAX:
             self._forget(self._ops[1 << left.bit_length() >> 1])
-            self.partial = True
+            self.is_incomplete = True
 
     # ---- bookkeeping ------------------------------------------------------------------------------------------------
 
     def _index(self, op: Op) -> tuple[dict[Value, int], Value]:
+        """Return the table of masks that lists `op`, and its key in that table."""
         if op.f == "read":
             return self._reads_of, op.value
         if op.f == "write":
@@ -243,9 +246,9 @@ class Configurations:
         if op.f == "write":
             return [without_operation(self._hide_write(config, op.bit, op.value), op.bit)]
         hidden = self._writes_of.get(op.value, 0) & config[2]
-        unknowns = hidden & self._info
+        unknowns = hidden & self._indeterminate
         # Identical indeterminate writes are interchangeable.
-        choices = (hidden & ~self._info) | (unknowns & -unknowns)
+        choices = (hidden & ~self._indeterminate) | (unknowns & -unknowns)
         return [without_operation(self._hide_write(config, bit, op.value), op.bit) for bit in split_bits(choices)]
 
     def _hide_write(self, config: Config, bit: int, value: Value) -> Config:
@@ -253,12 +256,13 @@ class Configurations:
         linearized = bit | (self._reads_of.get(value, 0) & maybe_hidden)
         return state, done | linearized, maybe_hidden & ~linearized
 
-    def _write(self, config: Config, bit: int, value: Value) -> Config:
+    def _apply_write(self, config: Config, bit: int, value: Value) -> Config:
         """Linearize a write. Every other pending read and write may be hidden just before it."""
         done = config[1] | bit | self._reads_of.get(value, 0)
         return value, done, (self._masks["read"] | self._masks["write"]) & ~done
 
-    def _swap(self, config: Config, op: Op) -> Config:
+    def _apply_cas(self, config: Config, op: Op) -> Config:
+        """Linearize a compare-and-set, and the pending reads of its new value."""
         _, done, maybe_hidden = config
         linearized = self._reads_of.get(op.value, 0) & ~done
         return op.value, done | op.bit | linearized, maybe_hidden & ~linearized
@@ -266,10 +270,10 @@ class Configurations:
     def _configurations_after(self, starts: list[Config], goal: Op) -> Configs:
         """Return the configurations that result from linearizing `goal` now, after only the operations it may need."""
         bit = goal.bit
-        steps_max = CROWD_STEPS_MAX if self._crowded else STEPS_MAX
-        swaps = self._useful_swaps(goal)
-        target = self._values_that_help(goal)
-        if not swaps and goal.f != "cas":
+        steps_max = HIGH_CONCURRENCY_STEPS_MAX if self._is_highly_concurrent else STEPS_MAX
+        cas_candidates = self._useful_cas_mask(goal)
+        target = self._required_values(goal)
+        if not cas_candidates and goal.f != "cas":
             return self._configurations_without_cas(starts, goal, steps_max)
         found: Configs = {}
         seen = set(starts)
@@ -277,29 +281,29 @@ class Configurations:
         # Indeterminate operations give many paths to one state. Breadth-first search finds the cheapest first.
         reached: dict[Value, list[DominanceMasks]] = {}
         while queue:
-            config = queue.popleft() if self._info else queue.pop()
-            if self._info and self._is_dominated_by_reached(config, reached):
+            config = queue.popleft() if self._indeterminate else queue.pop()
+            if self._indeterminate and self._is_dominated_by_reached(config, reached):
                 continue
             if goal.f == "read":
                 if config[1] & bit:
                     found[without_operation(config, bit)] = None
                     continue
             elif goal.f == "write":
-                found[without_operation(self._write(config, bit, goal.value), bit)] = None
+                found[without_operation(self._apply_write(config, bit, goal.value), bit)] = None
             elif config[0] == goal.expect:
-                found[without_operation(self._swap(config, goal), bit)] = None
-            for after in self._useful_next_configurations(config, bit, swaps, target):
+                found[without_operation(self._apply_cas(config, goal), bit)] = None
+            for after in self._useful_next_configurations(config, bit, cas_candidates, target):
                 if after not in seen:
                     seen.add(after)
                     queue.append(after)
-            self._effort.steps += 1
+            self._step_counter.steps += 1
             if len(seen) > steps_max:
                 raise SearchLimitExceeded(f"one operation needs more than {steps_max} search steps")
         return found
 
     def _configurations_without_cas(self, starts: list[Config], goal: Op, steps_max: int) -> Configs:
         """Fast path of `_configurations_after` without CAS: `goal` is a write, or a read that needs one write."""
-        self._effort.steps += len(starts)
+        self._step_counter.steps += len(starts)
         found: Configs = {}
         bit = goal.bit
         value = goal.value
@@ -308,8 +312,8 @@ class Configurations:
         writes = bit if goal.f == "write" else self._writes_of.get(value, 0)
         for _, done, _ in starts:
             left = writes & ~done
-            unknowns = left & self._info
-            for write in split_bits((left & ~self._info) | (unknowns & -unknowns)):
+            unknowns = left & self._indeterminate
+            for write in split_bits((left & ~self._indeterminate) | (unknowns & -unknowns)):
                 after = (done | write | reads) & ~bit
                 found[value, after, pending & ~after] = None
             if len(found) > steps_max:
@@ -325,57 +329,59 @@ class Configurations:
             others.append(self._dominance_masks(config))
         return False
 
-    def _values_that_help(self, goal: Op) -> tuple[Value, ...]:
+    def _required_values(self, goal: Op) -> tuple[Value, ...]:
         """Return the value that `goal` must observe, if any."""
         if goal.f == "write":
             return ()
         return (goal.value if goal.f == "read" else goal.expect,)
 
     def _useful_next_configurations(
-        self, config: Config, goal_bit: int, swaps: int, target: tuple[Value, ...]
+        self, config: Config, goal_bit: int, cas_candidates: int, target: tuple[Value, ...]
     ) -> Iterable[Config]:
-        """Yield the configurations after one CAS from `swaps`, or after one write that enables a CAS or the goal."""
+        """Yield the configurations after one candidate CAS, or after one write that enables a CAS or the goal."""
         state, done, _ = config
-        left = swaps & ~done
-        for bit in split_bits(self._cas_from.get(state, 0) & left & ~self._info):
-            yield self._swap(config, self._ops[bit])
-        for equals in self._unknown_from.get(state, {}).values():
-            if unknowns := equals & left:
-                yield self._swap(config, self._ops[unknowns & -unknowns])
+        left = cas_candidates & ~done
+        for bit in split_bits(self._cas_from.get(state, 0) & left & ~self._indeterminate):
+            yield self._apply_cas(config, self._ops[bit])
+        for identical in self._indeterminate_cas_from.get(state, {}).values():
+            if unknowns := identical & left:
+                yield self._apply_cas(config, self._ops[unknowns & -unknowns])
         wanted = dict.fromkeys(target)
-        for bit in split_bits(left & ~self._info):
+        for bit in split_bits(left & ~self._indeterminate):
             wanted[self._ops[bit].expect] = None
-        if left & self._info:
+        if left & self._indeterminate:
             wanted |= dict.fromkeys(
-                value for value, kinds in self._unknown_from.items() if any(equals & left for equals in kinds.values())
+                value
+                for value, kinds in self._indeterminate_cas_from.items()
+                if any(identical & left for identical in kinds.values())
             )
         for value in wanted:
             writes = self._writes_of.get(value, 0) & ~done & ~goal_bit
-            unknowns = writes & self._info
-            for bit in split_bits((writes & ~self._info) | (unknowns & -unknowns)):
-                yield self._write(config, bit, value)
+            unknowns = writes & self._indeterminate
+            for bit in split_bits((writes & ~self._indeterminate) | (unknowns & -unknowns)):
+                yield self._apply_write(config, bit, value)
 
-    def _useful_swaps(self, goal: Op) -> int:
+    def _useful_cas_mask(self, goal: Op) -> int:
         """Return the mask of CAS operations to try: those not indeterminate, and those whose new value is needed."""
-        pending_swaps = self._masks["cas"] & ~goal.bit
-        if not pending_swaps:
+        pending_cas = self._masks["cas"] & ~goal.bit
+        if not pending_cas:
             return 0
-        unknown = pending_swaps & self._info
-        useful = pending_swaps & ~unknown
+        unknown = pending_cas & self._indeterminate
+        useful = pending_cas & ~unknown
         if not unknown:
             return useful
         wanted = (
-            set(self._values_that_help(goal))
+            set(self._required_values(goal))
             | set(self._reads_of)
             | {self._ops[bit].expect for bit in split_bits(useful)}
         )
         changed = True
         while changed:
             changed = False
-            for expect, kinds in self._unknown_from.items():
-                for value, equals in kinds.items():
-                    if value in wanted and equals & ~useful:
-                        useful |= equals
+            for expect, kinds in self._indeterminate_cas_from.items():
+                for value, identical in kinds.items():
+                    if value in wanted and identical & ~useful:
+                        useful |= identical
                         wanted.add(expect)
                         changed = True
         return useful
@@ -385,38 +391,41 @@ class Configurations:
     def _pruned(self, configs: Configs) -> Configs:
         """Remove dominated configurations. Raise `SearchLimitExceeded` if too many remain."""
         if len(configs) < 2 or (
-            len(configs) <= THRIFTY_CONFIGS and len({state for state, _, _ in configs}) == len(configs)
+            len(configs) <= APPROXIMATE_CONFIGS_MAX and len({state for state, _, _ in configs}) == len(configs)
         ):
             return configs  # dominance requires equal states
-        configs_max = CROWD_CONFIGS_MAX if self._crowded else CONFIGS_MAX
+        configs_max = HIGH_CONCURRENCY_CONFIGS_MAX if self._is_highly_concurrent else CONFIGS_MAX
         kept: list[Config] = []
         by_state: dict[Value, list[DominanceMasks]] = {}
         # Configurations with the fewest linearized mutations come first, because they dominate.
         mutators = self._masks["write"] | self._masks["cas"]
         for config in sorted(configs, key=lambda c: ((c[1] & mutators).bit_count(), -c[2].bit_count())):
             others = by_state.setdefault(config[0], [])
-            self._effort.steps += 1 + len(others)
+            self._step_counter.steps += 1 + len(others)
             if not is_dominated(config, others):
                 others.append(self._dominance_masks(config))
                 kept.append(config)
                 if len(kept) > configs_max:
                     raise SearchLimitExceeded(f"more than {configs_max} configurations")
         return dict.fromkeys(
-            kept if len(kept) <= THRIFTY_CONFIGS or not self._thrifty else self._with_fewest_unknowns(kept)
+            kept
+            if len(kept) <= APPROXIMATE_CONFIGS_MAX or not self._approximate
+            else self._with_fewest_indeterminate(kept)
         )
 
-    def _with_fewest_unknowns(self, configs: list[Config]) -> Iterable[Config]:
+    def _with_fewest_indeterminate(self, configs: list[Config]) -> Iterable[Config]:
         """Keep only the first of the configurations that differ only in their indeterminate operations."""
-        known = ~self._info
+        known = ~self._indeterminate
         found: dict[Config, Config] = {}
         for state, done, maybe_hidden in configs:
             found.setdefault((state, done & known, maybe_hidden & known), (state, done, maybe_hidden))
-        self.partial |= len(found) < len(configs)
+        self.is_incomplete |= len(found) < len(configs)
         return found.values()
 
     def _dominance_masks(self, config: Config) -> DominanceMasks:
+        """Return the masks with which `is_dominated` tests whether `config` dominates another configuration."""
         _, done, maybe_hidden = config
         reads = self._masks["read"]
         # This configuration can skip an indeterminate operation, and can linearize a possibly hidden write later.
-        spared = (self._info | (maybe_hidden & self._masks["write"])) & ~reads
-        return done & ~reads, ~(done | spared), ~(maybe_hidden | (done & reads))
+        optional = (self._indeterminate | (maybe_hidden & self._masks["write"])) & ~reads
+        return done & ~reads, ~(done | optional), ~(maybe_hidden | (done & reads))

@@ -1,7 +1,7 @@
 """Runs the online algorithm (`linearizability`) over the complete history of one register.
 
-Each candidate initial value gets its own run. Runs are merged once their configurations are equal, so the candidates
-cost nothing after the first write.
+Each candidate initial value gets its own *run* of that algorithm. Runs are merged once they allow the same
+configurations (see `register`), so the candidates cost nothing after the first write.
 
 A failed or indeterminate mutation matters only until its value is last observed. It is dropped at that point, or
 skipped if it is never observed, so the cost per operation does not grow with the length of the history.
@@ -20,7 +20,7 @@ from cluster.check.register import Op
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 # All completions are known, so no read times out.
-_BOUNDS_OF_FINISHED_HISTORY = Bounds(lost_read_us=NEVER, waiting=1_000, thrifty=True)
+_BOUNDS_OF_FINISHED_HISTORY = Bounds(read_timeout_us=NEVER, buffered_records_max=1_000, approximate=True)
 _SLICE_STEPS = 10_000
 
 
@@ -29,37 +29,37 @@ class RegisterChecker:
 
     Attributes:
         state: "" while undecided, then "ok", "violated" or "unknown".
-        place: If violated, the position that ends the non-linearizable prefix. If unknown and positive, the position
-            that no retained configuration passed.
-        explaining: The initial values from which the history checked so far is linearizable.
+        position: If violated, the position that ends the non-linearizable prefix. If unknown and positive, the
+            position that no retained configuration passed.
+        valid_initial_values: The initial values from which the history checked so far is linearizable.
     """
 
-    def __init__(self, operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> None:
+    def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State] = (None,)) -> None:
         key = operations[0].key if operations else ""
-        self._runs = [_Run((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in starts]
+        self._runs = [_Run((start,), KeyHistory(key, _BOUNDS_OF_FINISHED_HISTORY, start)) for start in initial_values]
         last = _last_observed_at(operations)
         # Keep the successful operations, and the other mutations whose value is observed later.
         self._invocations = [
-            o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.begun)
+            o for o in operations if o.outcome == "ok" or (o.f != "read" and last.get(o.value, -1) > o.invoked_at)
         ]
         self._irrelevant_after: dict[int, list[int]] = {}  # position -> operations to drop after it
         for o in self._invocations:
             if o.outcome in ("", "info"):
-                last_relevant = max(last[o.value], -1 if o.told == NEVER else o.told)
+                last_relevant = max(last[o.value], -1 if o.completed_at == NEVER else o.completed_at)
                 self._irrelevant_after.setdefault(last_relevant, []).append(o.number)
-        self._returns = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.told)
+        self._returns = sorted((o for o in self._invocations if o.outcome), key=lambda o: o.completed_at)
         self._steps_of_dropped_runs = 0
-        self.begun = self.returned = 0  # invocations and completions processed
+        self.invocations_checked = self.completions_checked = 0
         self.state = ""
         self.place = -1
 
     @property
     def steps(self) -> int:
-        return self._steps_of_dropped_runs + sum(run.history.effort.steps for run in self._runs)
+        return self._steps_of_dropped_runs + sum(run.history.step_counter.steps for run in self._runs)
 
     @property
-    def explaining(self) -> tuple[State, ...]:
-        return tuple(start for run in self._runs for start in run.starts)
+    def valid_initial_values(self) -> tuple[State, ...]:
+        return tuple(start for run in self._runs for start in run.initial_values)
 
     def advance(self, steps: int) -> None:
         """Continue for about `steps` search steps or history records, whichever comes first."""
@@ -67,7 +67,7 @@ class RegisterChecker:
         if len(self._runs) == 1:
             steps = self._advance_single_run(steps)
         for _ in range(steps):
-            if self.returned == len(self._returns):
+            if self.completions_checked == len(self._returns):
                 self._finish()  # operations invoked after the last completion constrain nothing
             else:
                 self._check_next_record()
@@ -83,44 +83,48 @@ class RegisterChecker:
         history = self._runs[0].history
         begins = self._invocations
         returns = self._returns
-        pending = history.open
-        effort = history.effort
-        begun = self.begun
-        returned = self.returned
-        limit = effort.steps + steps
-        while steps and returned < len(returns) and effort.steps < limit:
+        pending = history.pending
+        step_counter = history.step_counter
+        invoked_count = self.invocations_checked
+        completed_count = self.completions_checked
+        limit = step_counter.steps + steps
+        while steps and completed_count < len(returns) and step_counter.steps < limit:
             steps -= 1
-            operation = returns[returned]
-            if begun < len(begins) and begins[begun].begun < operation.told:
-                history.check_event("invoke", _to_register_op(begins[begun]))
-                begun += 1
+            operation = returns[completed_count]
+            if invoked_count < len(begins) and begins[invoked_count].invoked_at < operation.completed_at:
+                history.check_event("invoke", _to_register_op(begins[invoked_count]))
+                invoked_count += 1
                 continue
-            returned += 1
+            completed_count += 1
             history.check_event(operation.outcome, pending[operation.number])
-            if operation.told in self._irrelevant_after:
-                self._forget_operations(self._irrelevant_after.pop(operation.told))
+            if operation.completed_at in self._irrelevant_after:
+                self._forget_operations(self._irrelevant_after.pop(operation.completed_at))
             if history.state != OK:
-                self.begun = begun
-                self.returned = returned
+                self.invocations_checked = invoked_count
+                self.completions_checked = completed_count
                 self._drop_refuted_runs()
                 return 0
-        self.begun = begun
-        self.returned = returned
-        return steps if returned == len(returns) else 0
+        self.invocations_checked = invoked_count
+        self.completions_checked = completed_count
+        return steps if completed_count == len(returns) else 0
 
     def _check_next_record(self) -> None:
-        operation = self._returns[self.returned]
-        if self.begun < len(self._invocations) and self._invocations[self.begun].begun < operation.told:
-            operation = self._invocations[self.begun]
-            self.begun += 1
+        """Pass the next invocation or completion to every run."""
+        operation = self._returns[self.completions_checked]
+        if (
+            self.invocations_checked < len(self._invocations)
+            and self._invocations[self.invocations_checked].invoked_at < operation.completed_at
+        ):
+            operation = self._invocations[self.invocations_checked]
+            self.invocations_checked += 1
             for run in self._runs:
                 run.history.check_event("invoke", _to_register_op(operation))
         else:
-            self.returned += 1
+            self.completions_checked += 1
             for run in self._runs:
-                run.history.check_event(operation.outcome, run.history.open[operation.number])
-            if operation.told in self._irrelevant_after:
-                self._forget_operations(self._irrelevant_after.pop(operation.told))
+                run.history.check_event(operation.outcome, run.history.pending[operation.number])
+            if operation.completed_at in self._irrelevant_after:
+                self._forget_operations(self._irrelevant_after.pop(operation.completed_at))
         if len(self._runs) > 1:
             self._drop_refuted_runs()
             self._merge_equal_runs()
@@ -147,7 +151,7 @@ class RegisterChecker:
         for run in self._runs:
             if run.history.state == VIOLATED:
                 self.place = max(self.place, run.history.violated_us)
-                self._steps_of_dropped_runs += run.history.effort.steps
+                self._steps_of_dropped_runs += run.history.step_counter.steps
         self._runs = [run for run in self._runs if run.history.state == OK]
         if not self._runs:
             self.state = VIOLATED
@@ -156,20 +160,20 @@ class RegisterChecker:
         """Merge runs with equal configurations, which cannot diverge again."""
         kept: list[_Run] = []
         for run in self._runs:
-            same = next((n for n, other in enumerate(kept) if other.history.has_same_future(run.history)), None)
+            same = next((n for n, other in enumerate(kept) if other.history.is_equivalent(run.history)), None)
             if same is None:
                 kept.append(run)
             else:
-                kept[same] = _Run((*kept[same].starts, *run.starts), kept[same].history)
-                kept[same].history.space.partial |= run.history.space.partial
-                self._steps_of_dropped_runs += run.history.effort.steps
+                kept[same] = _Run((*kept[same].initial_values, *run.initial_values), kept[same].history)
+                kept[same].history.configurations.is_incomplete |= run.history.configurations.is_incomplete
+                self._steps_of_dropped_runs += run.history.step_counter.steps
         self._runs = kept
 
 
 class _Run(NamedTuple):
-    """The checker state shared by the initial values in `starts`."""
+    """The checker state shared by the initial values in `initial_values`."""
 
-    starts: tuple[State, ...]
+    initial_values: tuple[State, ...]
     history: KeyHistory
 
 
@@ -179,21 +183,21 @@ def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
     The expected value of a CAS that did not succeed stays relevant for as long as its new value does.
     """
     last: dict[State, int] = {}
-    swaps: list[Operation] = []
+    cas_candidates: list[Operation] = []
     for o in operations:
         if o.f != "write":
             if o.outcome == "ok":
                 value = o.value if o.f == "read" else o.expect
-                if last.get(value, -1) < o.told:
-                    last[value] = o.told
+                if last.get(value, -1) < o.completed_at:
+                    last[value] = o.completed_at
             elif o.f == "cas":
-                swaps.append(o)
+                cas_candidates.append(o)
     changed = True
     while changed:
         changed = False
-        for o in swaps:
+        for o in cas_candidates:
             left = last.get(o.value, -1)
-            if left > o.begun and last.get(o.expect, -1) < left:
+            if left > o.invoked_at and last.get(o.expect, -1) < left:
                 last[o.expect] = left
                 changed = True
     return last
@@ -201,7 +205,7 @@ def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
 
 def _to_register_op(operation: Operation) -> Op:
     """Convert an operation for the online checker, using positions as times and the operation number as process."""
-    op = Op(operation.f, operation.number, operation.node, operation.begun, operation.value, operation.expect)
+    op = Op(operation.f, operation.number, operation.node, operation.invoked_at, operation.value, operation.expect)
     op.outcome = operation.outcome
-    op.returned_us = operation.told
+    op.returned_us = operation.completed_at
     return op

@@ -13,22 +13,22 @@ from collections.abc import Callable, Sequence
 from cluster.check.models import OBSERVED_CHARS_MAX, State, quoted_content
 from cluster.check.operations import Operation
 
-Form = Callable[[State], str]
+ToText = Callable[[State], str]
 
 
 class _WrittenValues:
     """An index of one key's written values and appended pieces, with their invocation positions."""
 
-    def __init__(self, operations: Sequence[Operation], starts: Sequence[State], to_text: Form) -> None:
-        self._whole: dict[str, int] = dict.fromkeys(map(to_text, starts), -1)
+    def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State], to_text: ToText) -> None:
+        self._full_values: dict[str, int] = dict.fromkeys(map(to_text, initial_values), -1)
         self._pieces: dict[str, list[int]] = {}
         for operation in operations:
             text = to_text(operation.value)
             if operation.f == "append":
-                self._pieces.setdefault(text, []).append(operation.begun)
+                self._pieces.setdefault(text, []).append(operation.invoked_at)
             elif operation.f != "read":
-                self._whole[text] = min(operation.begun, self._whole.get(text, operation.begun))
-        self._base_lengths = sorted({len(text) for text in self._whole})
+                self._full_values[text] = min(operation.invoked_at, self._full_values.get(text, operation.invoked_at))
+        self._base_lengths = sorted({len(text) for text in self._full_values})
         self._lengths = sorted({len(text) for text in self._pieces} - {0})
 
     def can_have_arisen(self, text: str, before: int) -> bool:
@@ -37,7 +37,7 @@ class _WrittenValues:
             base = text[:length]
             if (
                 len(base) == length
-                and self._whole.get(base, before) < before
+                and self._full_values.get(base, before) < before
                 and self._can_follow(text, length, before)
             ):
                 return True
@@ -57,19 +57,21 @@ class _WrittenValues:
         return True
 
 
-def find_unwritten_read(operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> Operation | None:
-    """Return the first completed operation that observed an unwritten value. `starts` are the initial values."""
-    to_text = quoted_content if any(o.f == "append" for o in operations) else _whole
-    written = _WrittenValues(sorted(operations, key=lambda o: o.begun), starts, to_text)
-    observers = sorted((o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.ended)
+def find_unwritten_read(operations: Sequence[Operation], initial_values: Sequence[State] = (None,)) -> Operation | None:
+    """Return the first completed operation that observed a value that is neither written nor initial."""
+    to_text = quoted_content if any(o.f == "append" for o in operations) else _full_text
+    written = _WrittenValues(sorted(operations, key=lambda o: o.invoked_at), initial_values, to_text)
+    observers = sorted(
+        (o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.returned_at
+    )
     texts = [to_text(o.value if o.f == "read" else o.expect) for o in observers]
     if sum(map(len, texts)) > OBSERVED_CHARS_MAX:
         return None
     return next(
-        (o for o, text in zip(observers, texts, strict=True) if not written.can_have_arisen(text, o.ended)), None
+        (o for o, text in zip(observers, texts, strict=True) if not written.can_have_arisen(text, o.returned_at)), None
     )
 
 
-def _whole(state: State) -> str:
+def _full_text(state: State) -> str:
     """Return the text to match for a key without appends."""
     return state or ""

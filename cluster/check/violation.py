@@ -29,7 +29,7 @@ class Violation(msgspec.Struct, frozen=True):
     """A violation of one check or invariant.
 
     Attributes:
-        light: The name of the check.
+        check_name: The name of the check.
         evidence: A one-line description, for display.
         witness: The records that prove the violation, oldest first, for display.
         detail: The nodes, key and values involved.

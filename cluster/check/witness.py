@@ -30,7 +30,7 @@ from cluster.check.operations import NEVER, Operation, history_prefix
 from cluster.check.reasons import INITIAL, Reason, find_reason
 from cluster.check.search import SearchLimitExceeded
 
-COULD_SEE_MAX = 8
+POSSIBLE_VALUES_MAX = 8
 _EARLIER_SHOWN = 8
 _EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)
 # The number of preceding operations used to compute the values that an operation could have observed.
@@ -41,34 +41,35 @@ class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
     """One operation of a witness, as of the violation.
 
     Attributes:
-        begun: The position of the invocation.
-        ended: The position of the completion; None if pending or indeterminate.
+        invoked_at: The position of the invocation.
+        returned_at: The position of the completion; None if pending or indeterminate.
         culprit: Whether this operation cannot be linearized.
-        could_see: The values that a read or CAS could have observed; None if not applicable or not computable.
-        more: Whether `could_see` is incomplete.
+        possible_values: The values that a read or CAS could have observed; None if not applicable or not computable.
+        has_more_values: Whether `possible_values` is incomplete.
     """
 
     operation: Operation
-    begun: int
-    ended: int | None
+    invoked_at: int
+    returned_at: int | None
     culprit: bool
-    could_see: tuple[State, ...] | None
-    more: bool = False
+    possible_values: tuple[State, ...] | None
+    has_more_values: bool = False
 
 
 class Witness(msgspec.Struct, frozen=True):
     """A counterexample to linearizability on one key.
 
     Attributes:
-        before: A value that the key could have held before the first operation shown.
-        left_out: The number of the key's operations up to the violation that are omitted.
+        value_before: A value that the key could have held before the first operation shown.
+        omitted: The number of the key's operations up to the violation that are not shown.
+        shown: The operations of the counterexample, in invocation order.
         reason: The cause of the violation, if there is a single one.
         proven: False if the budget ran out before the operations shown were a proof by themselves.
     """
 
     key: str
-    before: State
-    left_out: int
+    value_before: State
+    omitted: int
     shown: tuple[WitnessOperation, ...]
     reason: Reason | None = None
     proven: bool = True
@@ -83,39 +84,45 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
     reason = find_reason(violation, operations, [o for o in history if o.number in numbers])
     if reason is not None and reason.failed is not None:
         numbers.add(reason.failed.number)
-    near, skipped = drop_older_operations(
-        history, next(place for place, o in enumerate(history) if o.number in numbers)
+    nearby, skipped = drop_older_operations(
+        history, next(index for index, o in enumerate(history) if o.number in numbers)
     )
-    places = [place for place, o in enumerate(near) if o.number in numbers]
+    indexes = [index for index, o in enumerate(nearby) if o.number in numbers]
     checker = BudgetedChecker(violation.grows)
     try:
-        before = _value_before(near, places[0], [near[place] for place in places], violation, checker)
+        value_before = _value_before(nearby, indexes[0], [nearby[index] for index in indexes], violation, checker)
     except SearchLimitExceeded:
-        before = _last_seen(near[: places[0]])
+        value_before = _last_seen(nearby[: indexes[0]])
     if reason is not None and reason.kind == INITIAL and reason.operation is not None:
-        before = observed_value(reason.operation)
-    shown = tuple(_witness_operation(near, place, near[place] is culprit, violation, checker) for place in places)
-    return Witness(violation.key, before, skipped + len(near) - len(shown), shown, reason, kept is not None)
+        value_before = observed_value(reason.operation)
+    shown = tuple(_witness_operation(nearby, index, nearby[index] is culprit, violation, checker) for index in indexes)
+    return Witness(violation.key, value_before, skipped + len(nearby) - len(shown), shown, reason, kept is not None)
 
 
 def _witness_operation(
-    near: Sequence[Operation], at: int, culprit: bool, violation: KeyViolation, checker: BudgetedChecker
+    nearby: Sequence[Operation], at: int, culprit: bool, violation: KeyViolation, checker: BudgetedChecker
 ) -> WitnessOperation:
-    operation = near[at]
-    ended = None if operation.told == NEVER or operation.outcome == "info" else operation.told
+    """Describe operation `at`, with the values that it could have observed."""
+    operation = nearby[at]
+    returned_at = None if operation.completed_at == NEVER or operation.outcome == "info" else operation.completed_at
     is_observer = operation.f in ("read", "cas") and operation.outcome == "ok"
-    could_see: tuple[State, ...] | None = None
-    more = False
+    possible_values: tuple[State, ...] | None = None
+    has_more_values = False
     if is_observer:
         try:
-            could_see, more = _could_see(near, at, violation, checker)
+            possible_values, has_more_values = _find_possible_values(nearby, at, violation, checker)
         except SearchLimitExceeded:
             pass
-    if culprit and could_see is not None and observed_value(operation) in could_see:
-        could_see = None  # the excerpt is too short to rule out the observed value
-        more = False
+    if culprit and possible_values is not None and observed_value(operation) in possible_values:
+        possible_values = None  # the excerpt is too short to rule out the observed value
+        has_more_values = False
     return WitnessOperation(
-        operation=operation, begun=operation.begun, ended=ended, culprit=culprit, could_see=could_see, more=more
+        operation=operation,
+        invoked_at=operation.invoked_at,
+        returned_at=returned_at,
+        culprit=culprit,
+        possible_values=possible_values,
+        has_more_values=has_more_values,
     )
 
 
@@ -124,11 +131,11 @@ def _witness_operation(
 
 def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: Operation) -> list[Operation] | None:
     """Return a small non-linearizable set of operations, or None if the budget ran out."""
-    at = next(place for place, o in enumerate(history) if o is culprit)
+    at = next(index for index, o in enumerate(history) if o is culprit)
     if not violation.grows and culprit.outcome == "ok":
         excerpt = prove_stale_read(history, at, violation.starts)
         if excerpt is not None:
-            return _shrink_proof(excerpt, culprit, BudgetedChecker(grows=False))
+            return _shrink_proof(excerpt, culprit, BudgetedChecker(has_appends=False))
     checker = BudgetedChecker(violation.grows)
     for size in _EXCERPT_SIZES:
         excerpt = build_excerpt(history, at - size, violation.starts)
@@ -141,7 +148,7 @@ def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: 
 
 def _last_operations(history: Sequence[Operation], culprit: Operation) -> list[Operation]:
     """Return the culprit and its predecessors, as a fallback when there is no proof."""
-    earlier = [o for o in history if o.constrains and o.ended < culprit.begun][-_EARLIER_SHOWN:]
+    earlier = [o for o in history if o.constrains and o.returned_at < culprit.invoked_at][-_EARLIER_SHOWN:]
     return [*earlier, culprit]
 
 
@@ -153,8 +160,8 @@ def _shrink_proof(excerpt: Excerpt, culprit: Operation, checker: BudgetedChecker
         start = 0
         smaller = False
         while start < len(kept) and checker.steps_left > 0:
-            rest = drop_unobserved(kept, kept[start : start + chunk_size], culprit, checker.grows)
-            if len(rest) < len(kept) and checker.is_linearizable(Excerpt(tuple(rest), excerpt.starts)) is False:
+            rest = drop_unobserved(kept, kept[start : start + chunk_size], culprit, checker.has_appends)
+            if len(rest) < len(kept) and checker.is_linearizable(Excerpt(tuple(rest), excerpt.initial_values)) is False:
                 kept = rest
                 smaller = True
             else:
@@ -169,21 +176,25 @@ def _shrink_proof(excerpt: Excerpt, culprit: Operation, checker: BudgetedChecker
 
 
 def _value_before(
-    near: Sequence[Operation], first: int, shown: Sequence[Operation], violation: KeyViolation, checker: BudgetedChecker
+    nearby: Sequence[Operation],
+    first: int,
+    shown: Sequence[Operation],
+    violation: KeyViolation,
+    checker: BudgetedChecker,
 ) -> State:
     """Return a value that the key could hold before the witness, preferring one that the witness observes."""
     wanted = [observed_value(o) for o in shown if o.f in ("read", "cas")]
     if first == 0:
         return _initial_value([value for value in wanted if value in violation.starts], shown, violation, checker)
-    begun = near[first].begun
+    invoked_at = nearby[first].invoked_at
     # Operations that failed later had no effect, even though they were still pending at this position.
-    earlier = history_prefix([o for o in near[:first] if o.outcome != "fail"], begun - 1)
+    earlier = history_prefix([o for o in nearby[:first] if o.outcome != "fail"], invoked_at - 1)
     excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.starts)
-    probe = copy(near[first])
+    probe = copy(nearby[first])
     probe.f = "read"
     probe.outcome = "ok"
-    probe.ended = begun + 1
-    probe.told = begun + 1
+    probe.returned_at = invoked_at + 1
+    probe.completed_at = invoked_at + 1
     others = [value for value in _candidates(excerpt.operations, probe, excerpt, checker) if value not in wanted]
     values = _observable_values((*wanted, *reversed(others)), excerpt.operations, probe, excerpt, checker)
     proof = tuple(o for o in shown if o.constrains)
@@ -204,17 +215,21 @@ def _last_seen(earlier: Sequence[Operation]) -> State:
     return next((o.value for o in reversed(earlier) if o.outcome == "ok" and o.f != "append"), None)
 
 
-def _could_see(
-    near: Sequence[Operation], at: int, violation: KeyViolation, checker: BudgetedChecker
+def _find_possible_values(
+    nearby: Sequence[Operation], at: int, violation: KeyViolation, checker: BudgetedChecker
 ) -> tuple[tuple[State, ...], bool]:
     """Return the values that operation `at` could have observed, and whether the list is incomplete."""
-    operation = near[at]
-    excerpt = build_excerpt(history_prefix(near, operation.ended), at - _SURROUNDING_OPERATIONS, violation.starts)
+    operation = nearby[at]
+    excerpt = build_excerpt(
+        history_prefix(nearby, operation.returned_at), at - _SURROUNDING_OPERATIONS, violation.starts
+    )
     others = [o for o in excerpt.operations if o.number != operation.number]
     found = list(
         _observable_values(_candidates(others, operation, excerpt, checker), others, copy(operation), excerpt, checker)
     )
-    return tuple(sorted(found[-COULD_SEE_MAX:], key=_by_size)), len(found) > COULD_SEE_MAX or excerpt.left_out > 0
+    return tuple(sorted(found[-POSSIBLE_VALUES_MAX:], key=_by_size)), len(
+        found
+    ) > POSSIBLE_VALUES_MAX or excerpt.omitted > 0
 
 
 def _observable_values(
@@ -226,7 +241,7 @@ def _observable_values(
             probe.value = value
         else:
             probe.expect = value
-        result = checker.is_linearizable(Excerpt((*others, probe), excerpt.starts))
+        result = checker.is_linearizable(Excerpt((*others, probe), excerpt.initial_values))
         if result is None:
             raise SearchLimitExceeded
         if result:
@@ -237,14 +252,16 @@ def _candidates(
     others: Sequence[Operation], operation: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterable[State]:
     """Return the values that the key may hold while `operation` runs."""
-    if checker.grows:
-        return checker.reachable_values(Excerpt(tuple(others), excerpt.starts))[0]
-    changes = [o for o in others if o.f != "read"]
+    if checker.has_appends:
+        return checker.reachable_values(Excerpt(tuple(others), excerpt.initial_values))[0]
+    mutations = [o for o in others if o.f != "read"]
     # A value is overwritten if its write completed before another mutation that completed before `operation` started.
-    covered = max((o.begun for o in changes if o.outcome == "ok" and o.ended < operation.begun), default=-1)
-    values = dict.fromkeys(o.value for o in changes if o.ended > covered)
+    covered = max(
+        (o.invoked_at for o in mutations if o.outcome == "ok" and o.returned_at < operation.invoked_at), default=-1
+    )
+    values = dict.fromkeys(o.value for o in mutations if o.returned_at > covered)
     if covered < 0:
-        values |= dict.fromkeys(excerpt.starts or [observed_value(o) for o in others if o.f != "write"])
+        values |= dict.fromkeys(excerpt.initial_values or [observed_value(o) for o in others if o.f != "write"])
     return values
 
 

@@ -1,4 +1,4 @@
-"""The lab clock: shared time that stops while the lab is frozen and otherwise runs at the lab's pace.
+"""The lab clock: shared time that stops while the lab is frozen and runs slower in slow motion.
 
 All processes of a lab read it from one memory-mapped page. Nodes and clients measure every duration with it
 (heartbeats, elections, leases, suspicion, timeouts, delays), so a freeze expires nothing. Event timestamps come from
@@ -43,49 +43,49 @@ class LabClock:
         self._words = memoryview(_map_page(path, mmap.ACCESS_READ) if path else _first_page()).cast("q")
         # Cache of the last real-time entry: its number, its start, and the offset of lab time from machine time.
         # A node reads the clock on every step, and nearly always hits this cache.
-        self._at_full_speed = _NO_ENTRY, 0, 0
+        self._real_time_entry = _NO_ENTRY, 0, 0
 
-    def now(self, true_us: Micros) -> Micros:
+    def now(self, machine_us: Micros) -> Micros:
         """Convert a fresh reading of the machine clock to lab time."""
-        number, since_us, ahead_us = self._at_full_speed
-        if self._words[0] == number and true_us > since_us:
-            return true_us + ahead_us
+        number, since_us, offset_us = self._real_time_entry
+        if self._words[0] == number and machine_us > since_us:
+            return machine_us + offset_us
         number = self._words[0]
         offset = _offset_of(number)
         if self._words[offset + 2] == REAL_TIME_SPEED:
-            self._at_full_speed = number, self._words[offset], self._words[offset + 1] - self._words[offset]
-        return self._lab_time_at(offset, true_us)
+            self._real_time_entry = number, self._words[offset], self._words[offset + 1] - self._words[offset]
+        return self._lab_time_at(offset, machine_us)
 
-    def past_lab_time(self, true_us: Micros) -> Micros:
+    def past_lab_time(self, machine_us: Micros) -> Micros:
         """Convert a past machine time to lab time, as far back as the page's entries reach."""
         number = self._words[0]
         oldest = max(0, number - _ENTRIES + 2)  # the entry before this one may be being overwritten
-        while number > oldest and self._words[_offset_of(number)] > true_us:
+        while number > oldest and self._words[_offset_of(number)] > machine_us:
             number -= 1
-        return self._lab_time_at(_offset_of(number), true_us)
+        return self._lab_time_at(_offset_of(number), machine_us)
 
-    def to_machine_duration_us(self, span_us: Micros) -> Micros:
+    def to_machine_duration_us(self, duration_us: Micros) -> Micros:
         """Convert a lab duration to machine time. A stopped clock counts as real time, so waiters must check again."""
-        if self._words[0] == self._at_full_speed[0]:
-            return span_us
+        if self._words[0] == self._real_time_entry[0]:
+            return duration_us
         speed = self._words[_offset_of(self._words[0]) + 2]
-        return span_us if speed in (0, REAL_TIME_SPEED) else -(-span_us * REAL_TIME_SPEED // speed)
+        return duration_us if speed in (0, REAL_TIME_SPEED) else -(-duration_us * REAL_TIME_SPEED // speed)
 
-    def _lab_time_at(self, offset: int, true_us: Micros) -> Micros:
+    def _lab_time_at(self, offset: int, machine_us: Micros) -> Micros:
         # A reader that was stopped before it read the page passes a time earlier than the entry's start.
-        passed_us = max(0, true_us - self._words[offset])
-        return self._words[offset + 1] + passed_us * self._words[offset + 2] // REAL_TIME_SPEED
+        elapsed_us = max(0, machine_us - self._words[offset])
+        return self._words[offset + 1] + elapsed_us * self._words[offset + 2] // REAL_TIME_SPEED
 
-    async def sleep(self, span_us: Micros) -> None:
-        """Sleep for `span_us` of lab time."""
+    async def sleep(self, duration_us: Micros) -> None:
+        """Sleep for `duration_us` of lab time."""
         with suppress(TimeoutError):
-            await self.wait_for(asyncio.get_running_loop().create_future(), span_us)
+            await self.wait_for(asyncio.get_running_loop().create_future(), duration_us)
 
-    async def wait_for(self, future: asyncio.Future[T], within_us: Micros) -> T:
+    async def wait_for(self, future: asyncio.Future[T], timeout_us: Micros) -> T:
         """Await `future` like `asyncio.wait_for`, with the timeout measured in lab time."""
-        ends_us = self.now(now_us()) + within_us
+        deadline_us = self.now(now_us()) + timeout_us
         while not future.done():
-            left_us = ends_us - self.now(now_us())
+            left_us = deadline_us - self.now(now_us())
             if left_us <= 0:
                 future.cancel()
                 raise TimeoutError
@@ -93,7 +93,7 @@ class LabClock:
         return future.result()
 
     def _wait_s(self, left_us: Micros) -> float:
-        """Return the next wait, which is kept short because the pace may change or the lab may freeze."""
+        """Return the next wait, which is kept short because the speed may change or the lab may freeze."""
         return min(self.to_machine_duration_us(left_us) / SECOND, _POLL_INTERVAL_S)
 
 
@@ -105,12 +105,12 @@ class LabClockWriter(LabClock):
         if path:
             self._words = memoryview(_map_page(path, mmap.ACCESS_WRITE)).cast("q")
 
-    def set_speed(self, speed: int, true_us: Micros) -> None:
-        """Set the speed from `true_us` on, in parts per million. 0 stops the clock."""
+    def set_speed(self, speed: int, machine_us: Micros) -> None:
+        """Set the speed from `machine_us` on, in parts per million. 0 stops the clock."""
         number = self._words[0] + 1
-        lab_us = self.now(true_us)
+        lab_us = self.now(machine_us)
         offset = _offset_of(number)
-        self._words[offset] = true_us
+        self._words[offset] = machine_us
         self._words[offset + 1] = lab_us
         self._words[offset + 2] = speed
         self._words[0] = number

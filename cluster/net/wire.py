@@ -36,6 +36,8 @@ _encoder = msgspec.msgpack.Encoder()
 
 
 class Challenge(msgspec.Struct, frozen=True, array_like=True, tag="hi"):
+    """The server's first message. The client must sign `nonce` with the run's secret."""
+
     version: int
     nonce: bytes
 
@@ -51,6 +53,8 @@ class Proof(msgspec.Struct, frozen=True, array_like=True, tag="me"):
 
 
 class Accepted(msgspec.Struct, frozen=True, array_like=True, tag="in"):
+    """The server's confirmation that a `Proof` was valid."""
+
     name: str
 
 
@@ -71,7 +75,7 @@ class ClientReplies(msgspec.Struct, frozen=True, array_like=True, tag="as", gc=F
 
 
 class GossipDatagram(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """`target` is inside the signed body so that a datagram cannot be replayed at another node."""
+    """A gossip message. `target` is inside the signed body so that a datagram cannot be replayed at another node."""
 
     sender: str
     target: str

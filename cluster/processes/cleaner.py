@@ -28,18 +28,18 @@ def remove_on_exit(path: Path) -> Iterator[None]:
 
     This forks, so enter it while the process has one thread and no event loop.
     """
-    theirs, ours = os.pipe()
+    read_end, write_end = os.pipe()
     pid = os.fork()
     if pid == 0:
         try:
-            _wait_and_remove(theirs, path)
+            _wait_and_remove(read_end, path)
         finally:
             os._exit(0)  # never return into the forked copy of the caller's stack
-    os.close(theirs)
+    os.close(read_end)
     try:
         yield
     finally:
-        os.close(ours)
+        os.close(write_end)
         os.kill(pid, signal.SIGCONT)  # if the helper was stopped from outside, `waitpid` would block forever
         os.waitpid(pid, 0)
 

@@ -26,11 +26,11 @@ class Exit(msgspec.Struct, frozen=True):
     """The cause of a process exit.
 
     Attributes:
-        how: A one-line description.
+        description: A one-line description.
         signal: The name of the fatal signal, or "".
         code: The exit code, or None after a signal.
-        last_words: The last lines of the process's log.
-        by_itself: Whether the process failed on its own, rather than being terminated from outside.
+        log_tail: The last lines of the process's log.
+        crashed: Whether the process failed on its own, rather than being terminated from outside.
     """
 
     how: str

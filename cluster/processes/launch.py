@@ -1,4 +1,6 @@
-"""Starts a supervisor or runner process, which reads one request on stdin and writes one response on stdout.
+"""Starts the process that controls a lab (the supervisor) or an incident run (the runner).
+
+The process reads one request on standard input, and writes one response on standard output once it has started.
 
 Invariants:
 - The process has its own session. Ctrl-C reaches only the UI process, which then detaches in an orderly way.

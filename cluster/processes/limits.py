@@ -48,7 +48,7 @@ def describe_limit_error(error: BaseException) -> str:
 
 def _raise_limit(limit: int, wanted: int) -> int:
     """Raise a soft limit towards `wanted`, and return the resulting limit."""
-    soft, hard = (wanted if most == resource.RLIM_INFINITY else most for most in resource.getrlimit(limit))
+    soft, hard = (wanted if value == resource.RLIM_INFINITY else value for value in resource.getrlimit(limit))
     if soft < wanted and soft < hard:
         soft = min(wanted, hard)
         resource.setrlimit(limit, (soft, resource.getrlimit(limit)[1]))

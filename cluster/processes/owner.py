@@ -1,6 +1,7 @@
 """The process owner: starts, signals and shuts down the children of one zygote, and explains their exits.
 
-Labs and incident runs both use it. Policy, such as when to restart a process, is up to the caller.
+The zygote is the helper process that forks the children and reports their state changes (see `zygote`). Labs and
+incident runs both use this module. Policy, such as when to restart a process, is up to the caller.
 
 Invariants:
 - Processes are addressed by name. Pids are used only for display, and to kill the children if the zygote is gone.

@@ -21,7 +21,7 @@ def start(module: str) -> None:
     """Start `python -m MODULE` for a later `take`. A failure is ignored here and raised by `take`."""
     with suppress(OSError):
         _waiting[module] = _start_module(module)
-        atexit.register(_end_waiting)
+        atexit.register(_kill_unclaimed)
 
 
 def take(module: str) -> subprocess.Popen[bytes]:
@@ -42,7 +42,7 @@ def _start_module(module: str) -> subprocess.Popen[bytes]:
     )
 
 
-def _end_waiting() -> None:
+def _kill_unclaimed() -> None:
     while _waiting:
         _, process = _waiting.popitem()
         process.kill()

@@ -1,5 +1,7 @@
 """Run directories: one private, temporary directory per lab, with a path short enough for a Unix socket.
 
+A *base* is the parent directory of a user's run directories, such as `/tmp/faultline-1000`.
+
 Invariants:
 - A run directory has mode 0700, belongs to the current user and is not a symlink. Access to it grants access to the
   run's secret.
@@ -64,7 +66,7 @@ def base_dir(wanted: str = "", *, of: str = "") -> Path:
     if wanted:
         return _prepare_base(Path(wanted), private=False)
     reasons = []
-    for candidate in _places():
+    for candidate in _default_bases():
         try:
             return _prepare_base(candidate.with_name(f"{candidate.name}-{of}") if of else candidate, private=True)
         except EnvironmentFailed as error:
@@ -77,14 +79,14 @@ def base_dir(wanted: str = "", *, of: str = "") -> Path:
 
 def other_bases(chosen: Path) -> list[Path]:
     """Return the other default bases that exist, which may hold labs started with a different environment."""
-    return [base for base in _places() if base != chosen and _is_own(base, private=True)]
+    return [base for base in _default_bases() if base != chosen and _is_owned_by_user(base, private=True)]
 
 
-def _places() -> list[Path]:
+def _default_bases() -> list[Path]:
     """Return the default bases in order of preference. Skip another user's runtime directory, as seen after `su`."""
     name = f"faultline-{os.getuid()}"
     runtime = Path(os.environ.get("XDG_RUNTIME_DIR") or ".")
-    is_runtime_usable = runtime.is_absolute() and _is_own(runtime.resolve(), private=False)
+    is_runtime_usable = runtime.is_absolute() and _is_owned_by_user(runtime.resolve(), private=False)
     temporary = [Path(os.environ.get("TMPDIR") or "/tmp").absolute(), Path("/tmp"), Path("/var/tmp")]
     candidates = dict.fromkeys(
         [*([runtime / "faultline"] if is_runtime_usable else []), *(folder / name for folder in temporary)]
@@ -117,20 +119,21 @@ def require_utf8(path: Path) -> Path:
 
 
 def _prepare_base(base: Path, *, private: bool) -> Path:
+    """Create and validate a base. With `private`, other users must have no access. Raise `EnvironmentFailed`."""
     if len(os.fsencode(base / "000000-abcd" / SOCKET_NAME)) + private * _INCIDENT_PATH_BYTES > SOCKET_PATH_BYTES_MAX:
         raise EnvironmentFailed(f"{base} is too long for a Unix socket path: choose a shorter one")
     try:
         base.mkdir(mode=0o700, parents=not private, exist_ok=True)
     except OSError as error:
         raise EnvironmentFailed(f"cannot create {base}: {error.strerror}") from error
-    if not _is_own(base, private=private):
+    if not _is_owned_by_user(base, private=private):
         raise EnvironmentFailed(f"{base} is not a private directory of this user: remove it")
     if not os.access(base, os.W_OK | os.X_OK):
         raise EnvironmentFailed(f"{base} is not writable")
     return base
 
 
-def _is_own(base: Path, *, private: bool) -> bool:
+def _is_owned_by_user(base: Path, *, private: bool) -> bool:
     try:
         status = base.lstat()
     except OSError:

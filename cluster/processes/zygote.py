@@ -57,6 +57,8 @@ class Kill(msgspec.Struct, frozen=True, array_like=True, tag="kill"):
 
 
 class Started(msgspec.Struct, frozen=True, array_like=True, tag="started"):
+    """The child was forked."""
+
     name: str
     pid: int
     at_us: Micros
@@ -77,6 +79,8 @@ class Stopped(msgspec.Struct, frozen=True, array_like=True, tag="stopped"):
 
 
 class Continued(msgspec.Struct, frozen=True, array_like=True, tag="continued"):
+    """The kernel reported that the stopped child has resumed."""
+
     name: str
     at_us: Micros
 
@@ -101,19 +105,19 @@ def fork_zygote(preloads: tuple[str, ...], log_path: str) -> tuple[int, socket.s
 
     Call this while the process has one thread and no event loop.
     """
-    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
+    owner_end, zygote_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()
     pid = os.fork()
     if pid == 0:
         try:
-            ours.close()
-            _run_zygote(theirs, parent, preloads, log_path)
+            owner_end.close()
+            _run_zygote(zygote_end, parent, preloads, log_path)
         except BaseException:  # noqa: BLE001 - never return into the forked copy of the caller's stack
             traceback.print_exc()
         finally:
             os._exit(1)
-    theirs.close()
-    return pid, ours
+    zygote_end.close()
+    return pid, owner_end
 
 
 def _run_zygote(channel: socket.socket, parent: int, preloads: tuple[str, ...], log_path: str) -> NoReturn:
@@ -302,8 +306,8 @@ def _run_entry(entry: str, payload: bytes) -> int:
         return EXIT_NOT_FOUND
     try:
         run(payload)
-    except SystemExit as leaving:
-        return leaving.code if isinstance(leaving.code, int) else int(leaving.code is not None)
+    except SystemExit as exit_request:
+        return exit_request.code if isinstance(exit_request.code, int) else int(exit_request.code is not None)
     return 0
 
 

@@ -1,4 +1,4 @@
-"""Detects how faultline was installed, and builds the command that installs a missing extra.
+"""Detects how faultline was installed, and builds the command that installs an extra (a group of optional packages).
 
 Invariant: no command requests `faultline` from a package index, because an unrelated project has that name on PyPI.
 Commands name either the missing packages or the URL that faultline was installed from.

@@ -79,6 +79,7 @@ MANIFEST: Final = "manifest"
 # Identifies the Python version and platform that an extension module was built for.
 _SUFFIX: Final = EXTENSION_SUFFIXES[0]
 
+# The states of the compiled modules: in use, disabled by `ENV_VAR`, not built, or out of date.
 USED = "used"
 OFF = "off"
 NONE = "none"

@@ -24,12 +24,12 @@ _ERASE_TO_END_OF_LINE: Final = "\x1b[K"
 class LossyFile(io.FileIO):
     """A file that discards data it cannot write, and stores the reason in `lost`.
 
-    With `tells_of_readers`, a closed pipe still raises `BrokenPipeError`, so that the writer can stop.
+    With `raises_broken_pipe`, a closed pipe still raises `BrokenPipeError`, so that the writer can stop.
     """
 
-    def __init__(self, descriptor: int, *, tells_of_readers: bool = False) -> None:
+    def __init__(self, descriptor: int, *, raises_broken_pipe: bool = False) -> None:
         super().__init__(descriptor, "w", closefd=False)
-        self._raises_broken_pipe = tells_of_readers
+        self._raises_broken_pipe = raises_broken_pipe
         self.lost = ""
 
     def write(self, data: Any, /) -> int:
@@ -62,7 +62,7 @@ class EscapingText(io.TextIOWrapper):
 
 def install_lossy_stdout(errors: str = "strict") -> LossyFile:
     """Replace `sys.stdout` with a lossy stream of the same encoding. `errors` handles unencodable characters."""
-    raw = LossyFile(OUTPUT, tells_of_readers=True)
+    raw = LossyFile(OUTPUT, raises_broken_pipe=True)
     sys.stdout = _wrap_as_text(raw, sys.stdout, errors)
     return raw
 
@@ -72,11 +72,11 @@ def install_lossy_stderr() -> None:
     sys.stderr = _wrap_as_text(LossyFile(ERROR), sys.stderr, "backslashreplace")
 
 
-def _wrap_as_text(raw: LossyFile, like: TextIO, errors: str) -> TextIO:
-    like.flush()
+def _wrap_as_text(raw: LossyFile, original: TextIO, errors: str) -> TextIO:
+    original.flush()
     return EscapingText(
         io.BufferedWriter(raw),
-        encoding=like.encoding,
+        encoding=original.encoding,
         errors=errors,
-        line_buffering=bool(like.line_buffering) or raw.fileno() == ERROR,
+        line_buffering=bool(original.line_buffering) or raw.fileno() == ERROR,
     )

@@ -34,7 +34,13 @@ _PATTERN: Final = "wal-*.log"
 
 
 class Segment(msgspec.Struct, frozen=True):
-    """A segment that has been read. Of its `size` bytes, `written` are valid and the next `cut_bytes` are torn."""
+    """A segment that has been read.
+
+    Attributes:
+        size: The length of the file.
+        valid_bytes: The length of the header and the valid records.
+        torn_bytes: The length of the incomplete write that follows them, if any.
+    """
 
     path: Path
     header: wal.SegmentHeader

@@ -1,9 +1,12 @@
 """The write-ahead log's format, and its replay. Sans-IO: nodes and simulated disks do the reading and writing.
 
-A segment is a header followed by records and then zeros. Segments are zero-filled in advance, because a synced write
-into existing blocks needs no metadata update. A record is a 32-byte header and a msgpack body:
+The log is a series of files called segments. A segment is a header followed by records and then zeros. Segments are
+zero-filled in advance, because a synced write into existing blocks needs no metadata update. A record is a 32-byte
+header and a msgpack body:
 
     marker 4 | type 1 | behind 3 | body length 4 | sequence 8 | synced 8 | CRC-32 4        (big-endian)
+
+`behind` encodes the commit index as its distance from the end of the log. The *hard state* is Raft's term and vote.
 
 Invariants:
 - `sequence` numbers the records from 1, without gaps, across all segments.
@@ -55,6 +58,8 @@ CRC_AT = RECORD_HEADER_BYTES - CRC.size
 
 
 class Kind(IntEnum):
+    """The type of a record. `KIND_OF` maps each body class to its type."""
+
     HARD = 1
     ENTRIES = 2
     TRUNCATE = 3

@@ -89,10 +89,11 @@ def locate_json_error(error: str, text: str) -> tuple[str, str]:
     return f":{before.count(chr(10)) + 1}", f"{error[: where.start()]}{look_alike_hint(line)}"
 
 
-def decode_text(data: bytes, strays: bool = False) -> str:
+def decode_text(data: bytes, keep_invalid: bool = False) -> str:
     """Decode `data`, drop its byte-order mark and normalize its line endings. Raises `TextDecodeError`.
 
-    With `strays`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are harmless.
+    With `keep_invalid`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are
+    harmless.
     """
     for start, description in _ARCHIVES:
         if data.startswith(start):
@@ -100,7 +101,7 @@ def decode_text(data: bytes, strays: bool = False) -> str:
     encoding, begin = _encoding(data)
     _reject_mixed_encodings(data, encoding)
     try:
-        errors = "surrogateescape" if strays and encoding == "utf-8" else "strict"
+        errors = "surrogateescape" if keep_invalid and encoding == "utf-8" else "strict"
         text = data[begin:].decode(encoding, errors) if begin else data.decode(encoding, errors)
     except UnicodeDecodeError as error:
         lines = data.count("\n".encode(encoding), 0, begin + error.start)

@@ -2,8 +2,9 @@
 
 Invariants:
 - The schedule does not slow down with the cluster. Operations that could not start in time are skipped, not queued.
-- After an indeterminate operation, the client continues as a new logical process.
-- A read without a response is `fail`, since it has no effect. A write without a response is `info`.
+- After an operation with an unknown outcome, the client continues under a new process number in the history, because
+  that operation may still be pending.
+- A read without a response is recorded as `fail`, since it has no effect. A write without a response is `info`.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ from cluster.workload.operation_chooser import SLOTS, ChosenOperation, Operation
 from cluster.workload.pace import Pace
 from cluster.workload.router import Router
 
-_COUNT_TRIES = 12
-_COUNT_PAUSE_S = 0.25
+_SCAN_ATTEMPTS = 12
+_SCAN_RETRY_DELAY_S = 0.25
 # An operator's write is retried. More than one attempt enables the session that deduplicates the retries.
 _OPERATOR_POLICY = ClientPolicy(attempts=2)
 
@@ -49,11 +50,11 @@ class Client:
         self._spec = spec
         self._tasks = tasks
         rng = random.Random(spec.seed)
-        self._route = Router(spec.client, spec.members, spec.voters, spec.secret, rng)
+        self._router = Router(spec.client, spec.members, spec.voters, spec.secret, rng)
         # Operator commands use separate connections, so that they do not wait behind a hanging operation.
-        self._operator_route = Router(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, rng)
-        self._kv = KeyValueClient(self._route, spec.policy, spec.timeout_us)
-        self._operator_client = KeyValueClient(self._operator_route, _OPERATOR_POLICY, spec.timeout_us)
+        self._operator_router = Router(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, rng)
+        self._kv = KeyValueClient(self._router, spec.policy, spec.timeout_us)
+        self._operator_client = KeyValueClient(self._operator_router, _OPERATOR_POLICY, spec.timeout_us)
         self._chooser = OperationChooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
         self._acknowledged = AcknowledgedWrites()
         self._pace = Pace(spec.rate)
@@ -73,7 +74,7 @@ class Client:
         began_us = loop_time_us()
         self._send_history_line(
             self._history_line(
-                chosen.operation, "invoke", invocation_value(chosen.operation), now_us(), self._route.target
+                chosen.operation, "invoke", invocation_value(chosen.operation), now_us(), self._router.target
             )
         )
         await self._link.drain()
@@ -91,7 +92,7 @@ class Client:
     async def _send_operation(self, operation: Operation) -> tuple[Reply, NodeId]:
         if isinstance(operation, Put | Cas):
             return await self._kv.write(operation)
-        return await self._route.request(operation, self._spec.timeout_us)
+        return await self._router.request(operation, self._spec.timeout_us)
 
     def _remember_reply(self, chosen: ChosenOperation, reply: Reply) -> None:
         if chosen.slot >= 0:
@@ -122,20 +123,20 @@ class Client:
             case SetRate(rate=rate):
                 self._pace.set(rate)
             case MembersChanged(members=members, voters=voters):
-                self._route.update_members(members, voters)
-                self._operator_route.update_members(members, voters)
+                self._router.update_members(members, voters)
+                self._operator_router.update_members(members, voters)
             case CountAcked(request=request):
                 self._tasks.create_task(self._count_acknowledged(request))
             case RunOnce():
                 self._tasks.create_task(self._run_once(message))
 
     async def _count_acknowledged(self, request: int) -> None:
-        """Scan this client's slots and report lost writes, or an incomplete result if every attempt fails."""
+        """Scan this client's own keys and report lost writes, or an incomplete result if every attempt fails."""
         # Take the snapshot first: a write acknowledged during the scan might not be in its result.
         acknowledged = self._acknowledged.snapshot()
         prefix = self._chooser.slot_prefix
-        for _ in range(_COUNT_TRIES):
-            reply, _ = await self._operator_route.request(Scan(prefix, SLOTS), self._spec.timeout_us)
+        for _ in range(_SCAN_ATTEMPTS):
+            reply, _ = await self._operator_router.request(Scan(prefix, SLOTS), self._spec.timeout_us)
             if reply.outcome == "ok":
                 count = acknowledged.compare(reply.items)
                 self._link.send(
@@ -149,7 +150,7 @@ class Client:
                     )
                 )
                 return
-            await asyncio.sleep(_COUNT_PAUSE_S)
+            await asyncio.sleep(_SCAN_RETRY_DELAY_S)
         self._link.send(AckedCountResult(request, acknowledged.total, 0, (), complete=False))
 
     async def _run_once(self, message: RunOnce) -> None:

@@ -35,7 +35,7 @@ class Connection:
 
     @property
     def connected(self) -> bool:
-        return self._node_connection is not None and self._node_connection.up
+        return self._node_connection is not None and self._node_connection.is_open
 
     async def request(self, operation: Operation, timeout_us: Micros) -> Reply:
         """Send a request and return its reply; errors become replies too. The timeout includes connecting."""
@@ -43,10 +43,10 @@ class Connection:
         try:
             async with asyncio.timeout(timeout_us / 1e6):
                 connection = await self._connect()
-                if len(connection.waiting) >= INFLIGHT_MAX:
+                if len(connection.pending) >= INFLIGHT_MAX:
                     return Reply("fail", error="too many requests in flight")
                 self._next_id += 1
-                reply_future = connection.ask(self._next_id, operation)
+                reply_future = connection.send_request(self._next_id, operation)
                 sent = True
                 return await reply_future
         except TimeoutError:
@@ -77,15 +77,15 @@ class Connection:
     async def _connect(self) -> _NodeConnection:
         """Return the open connection, connecting if necessary. Raise `OSError` or `ProtocolError`."""
         async with self._connecting:
-            if self._node_connection is None or not self._node_connection.up:
-                fresh = _NodeConnection(self.name, self._secret)
+            if self._node_connection is None or not self._node_connection.is_open:
+                connection = _NodeConnection(self.name, self._secret)
                 try:
-                    await asyncio.get_running_loop().create_connection(lambda: fresh, HOST, self.port)
-                    await fresh.accepted
+                    await asyncio.get_running_loop().create_connection(lambda: connection, HOST, self.port)
+                    await connection.accepted
                 except BaseException:
-                    fresh.close()
+                    connection.close()
                     raise
-                self._node_connection = fresh
+                self._node_connection = connection
             return self._node_connection
 
 
@@ -98,22 +98,22 @@ class _NodeConnection(asyncio.Protocol):
         self._splitter = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self.accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.waiting: dict[int, asyncio.Future[Reply]] = {}
+        self.pending: dict[int, asyncio.Future[Reply]] = {}
         self.streams: dict[int, WatchStream] = {}
 
     @property
-    def up(self) -> bool:
+    def is_open(self) -> bool:
         """Whether the handshake is complete and the connection is still open."""
         return self._transport is not None and self.accepted.done() and not self._transport.is_closing()
 
-    def ask(self, request_id: int, operation: Operation) -> asyncio.Future[Reply]:
+    def send_request(self, request_id: int, operation: Operation) -> asyncio.Future[Reply]:
         """Send one request. Raises `ProtocolError`, with nothing sent, when it is too large."""
         frame = wire.CLIENT.encode(wire.ClientRequest(request_id, operation))
         assert self._transport is not None, "a request needs an accepted connection"
         reply_future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
-        self.waiting[request_id] = reply_future
+        self.pending[request_id] = reply_future
         # This also runs if the caller times out, so a late reply is ignored.
-        reply_future.add_done_callback(lambda _: self.waiting.pop(request_id, None))
+        reply_future.add_done_callback(lambda _: self.pending.pop(request_id, None))
         self._transport.write(frame)
         return reply_future
 
@@ -165,7 +165,7 @@ class _NodeConnection(asyncio.Protocol):
         stream = self.streams.get(message.id)
         if stream is not None and not stream.feed(message.reply):
             del self.streams[message.id]
-        reply_future = self.waiting.pop(message.id, None)
+        reply_future = self.pending.pop(message.id, None)
         if reply_future is not None and not reply_future.done():
             reply_future.set_result(message.reply)
 
@@ -174,9 +174,9 @@ class _NodeConnection(asyncio.Protocol):
         if not self.accepted.done():
             self.accepted.set_exception(error)
             self.accepted.exception()  # mark it as retrieved, because there may be no waiter left
-        waiting = self.waiting
-        self.waiting = {}
-        for reply_future in waiting.values():
+        pending = self.pending
+        self.pending = {}
+        for reply_future in pending.values():
             if not reply_future.done():
                 reply_future.set_result(Reply("unknown", error="connection lost"))
         streams = self.streams

@@ -27,8 +27,8 @@ class SupervisorLink(asyncio.Protocol):
         self, client: str, on_message: Callable[[MessageToClient], None], on_close: Callable[[], None]
     ) -> None:
         self._client = client
-        self._obey = on_message
-        self._end = on_close
+        self._on_message = on_message
+        self._on_close = on_close
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._is_buffer_empty = asyncio.Event()
@@ -62,9 +62,9 @@ class SupervisorLink(asyncio.Protocol):
                 message = CONTROL.decode_body(body)
                 if not isinstance(message, MessageToClient):
                     raise ProtocolError(f"unexpected {type(message).__name__} from the supervisor")
-                self._obey(message)
+                self._on_message(message)
         except ProtocolError:
-            self._end()
+            self._on_close()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._end()
+        self._on_close()

@@ -1,7 +1,8 @@
 """The high-level key-value client: safely retried writes, renewed leases, and watches that survive a failover.
 
 Invariants:
-- "ok" and "fail" are definite. After an unknown attempt, only a response from the store makes a write definite again.
+- "ok" and "fail" are definite outcomes. Once an attempt of a write has had an unknown outcome, only a response from
+  the store itself can make the write's outcome definite.
 - A lease's TTL counts from when its last renewal was *sent*, so the holder stops before the store expires it.
 - A watch yields every change once and in order, across nodes, or raises an error with the reason.
 """
@@ -33,7 +34,7 @@ from cluster.workload.lab_loop import loop_time_us
 from cluster.workload.router import Router
 
 # The delay before retrying a request or resuming a watch.
-_PAUSE_US: Micros = 50 * MS
+_RETRY_DELAY_US: Micros = 50 * MS
 _SHORTEST_ATTEMPT_US: Micros = 50 * MS
 
 
@@ -61,7 +62,7 @@ class KeyValueClient:
 
     async def read(self, read: Get, within_us: Micros) -> tuple[Reply, NodeId]:
         """Retry a read for up to `within_us`. Return the reply and the last node tried."""
-        reply, node = await self._retry_until_answered(lambda: read, loop_time_us() + within_us, attempts=0)
+        reply, node = await self._retry_until_response(lambda: read, loop_time_us() + within_us, attempts=0)
         # A read has no effect, so one without a response is a definite failure.
         return (reply if reply.outcome == "ok" else Reply("fail", error=reply.error, leader=reply.leader)), node
 
@@ -86,7 +87,7 @@ class KeyValueClient:
     async def _write_in_session(self, write: Write, deadline_us: Micros, attempts: int) -> tuple[Reply, NodeId]:
         async with self._session_lock:
             if self._retries.needs_session:
-                reply, node = await self._retry_until_answered(
+                reply, node = await self._retry_until_response(
                     self._retries.open_session_request, deadline_us, min(attempts, 1)
                 )
                 if not self._retries.handle_open_reply(reply):
@@ -94,7 +95,7 @@ class KeyValueClient:
                     return Reply("fail", error=reply.error, leader=reply.leader), node
         pending = self._retries.begin(write)
         try:
-            reply, node = await self._retry_until_answered(
+            reply, node = await self._retry_until_response(
                 lambda: self._retries.build_request(pending), deadline_us, attempts
             )
         finally:
@@ -103,7 +104,7 @@ class KeyValueClient:
             self._retries.mark_expired(pending)
         return reply, node
 
-    async def _retry_until_answered(
+    async def _retry_until_response(
         self, build_request: Callable[[], Operation], deadline_us: Micros, attempts: int
     ) -> tuple[Reply, NodeId]:
         """Retry until the store responds or `deadline_us` passes, at most `attempts` times (0 for no limit)."""
@@ -120,15 +121,15 @@ class KeyValueClient:
             if reply.outcome == "ok" or self._is_final(reply):
                 return reply, node
             may_have_applied = may_have_applied or reply.outcome == "unknown"
-            if attempt == attempts or loop_time_us() + _PAUSE_US >= deadline_us:
+            if attempt == attempts or loop_time_us() + _RETRY_DELAY_US >= deadline_us:
                 return (Reply("unknown", error=reply.error, leader=reply.leader) if may_have_applied else reply), node
-            await asyncio.sleep(_PAUSE_US / 1e6)
+            await asyncio.sleep(_RETRY_DELAY_US / 1e6)
 
     def _is_final(self, reply: Reply) -> bool:
         """Return whether a failure is definite for all attempts of the request.
 
-        A failure from the store is, but a node's rejection applies only to one attempt. A client with the blind-retry
-        bug treats every failure as final.
+        A failure reported by the store is final, but a node's rejection applies only to one attempt. A client with the
+        injected bug of retrying without a session treats every failure as final.
         """
         return reply.outcome == "fail" and (reply.revision > 0 or self._retries.without_session)
 
@@ -165,7 +166,7 @@ class KeyValueClient:
                 stream.close()
             if stream.end is None or stream.end.outcome != "unknown":
                 raise WatchEnded("closed" if stream.end is None else stream.end.error)
-            await asyncio.sleep(_PAUSE_US / 1e6)
+            await asyncio.sleep(_RETRY_DELAY_US / 1e6)
 
 
 class Lease:

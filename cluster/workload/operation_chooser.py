@@ -1,4 +1,6 @@
-"""Generates the workload: reads, writes and compare-and-sets on a few shared hot keys, and writes to private slots.
+"""Generates the workload: reads, writes and compare-and-sets on a few shared *hot keys*, and writes to *slots*.
+
+Hot keys exercise linearizability. Slots are keys that belong to one client, and are used to detect lost writes.
 
 Invariants:
 - The generator is pure: time and the RNG are arguments. No value is written twice.
@@ -25,7 +27,7 @@ SLOTS = 4_096
 # Percentages of all operations.
 _READS = 45
 _WRITES = 25
-_SWAPS = 10  # the rest goes to slots
+_CAS = 10  # the rest goes to slots
 
 
 class ChosenOperation(msgspec.Struct, frozen=True):
@@ -37,7 +39,11 @@ class ChosenOperation(msgspec.Struct, frozen=True):
 
 
 class OperationChooser:
-    """One client's generator. Keys include a hash of `secret`, to separate labs that reuse a data directory."""
+    """One client's generator.
+
+    `incarnation` counts the restarts of the client's process. Keys include a hash of `secret`, to separate labs that
+    reuse a data directory.
+    """
 
     def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, rng: Rng) -> None:
         self._client = client
@@ -51,7 +57,7 @@ class OperationChooser:
     def next(self, now: Micros, rate: float) -> ChosenOperation:
         """Generate the next operation. `rate` is this client's operations per second."""
         percentile = self._rng.randrange(100)
-        if percentile >= _READS + _WRITES + _SWAPS:
+        if percentile >= _READS + _WRITES + _CAS:
             return self._next_slot_write()
         key = hot_key(self._run, key_generation(now, rate * self._clients), self._rng.randrange(HOT_KEYS))
         if percentile < _READS:

@@ -28,7 +28,7 @@ class Pace:
         loop = asyncio.get_running_loop()
         while True:
             self._changed.clear()
-            wait_s = self._seconds_until_turn(loop.time())
+            wait_s = self._reserve_next_start(loop.time())
             if wait_s is not None and wait_s <= 0:
                 return
             try:
@@ -36,7 +36,7 @@ class Pace:
             except TimeoutError:
                 return
 
-    def _seconds_until_turn(self, now: float) -> float | None:
+    def _reserve_next_start(self, now: float) -> float | None:
         """Reserve the next start time and return the seconds until it, or None if the rate is 0."""
         if self.rate <= 0:
             return None

@@ -1,4 +1,7 @@
-"""Routes requests to the leader: the last known one, then the one that a rejection names, then another node.
+"""Routes client requests to the Raft leader.
+
+A request goes to the last known leader. If that node rejects it and names another leader, it is resent there. If the
+node does not respond or knows no leader, the next request goes to another node.
 
 Invariants:
 - An operation is resent only after a definite "not leader" rejection, immediately and a limited number of times.

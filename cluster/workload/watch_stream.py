@@ -1,7 +1,8 @@
-"""The client side of a watch: a stream of change batches with credit-based flow control.
+"""The client side of a watch: a stream of batches of key changes. A node sends only a few unacknowledged batches.
 
 Invariants:
-- A batch is acknowledged when the next is requested. A node stops sending to a slow consumer, and eventually cancels.
+- A batch is acknowledged when the next is requested. A node stops sending to a slow consumer, and eventually cancels
+  its watch.
 - A stream always ends with a reply: "ok" if closed, "fail" with the node's reason, or "unknown" on a lost connection.
 """
 

@@ -130,7 +130,7 @@ def test_pip_command_falls_back_to_ensurepip_then_download(
     ],
 )
 def test_installer_output_is_summarized_in_one_line(output: str, words: str) -> None:
-    line = installers.diagnose(output).meaning
+    line = installers.diagnose(output).message
     assert words in line
     assert "\n" not in line
 

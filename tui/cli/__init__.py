@@ -60,7 +60,7 @@ SECTIONS = {
         "pair": "Run an incident without and with its fix, and compare.",
         "demo": "Present incidents to an audience.",
         "matrix": "Test an incident's mitigations one at a time.",
-        "meta": "Run an incident's metamorphic tests.",
+        "meta": "Run variations of an incident and check their verdicts.",
         "verify": "Recheck a finished incident run from its records.",
     },
     "On-call drills": {

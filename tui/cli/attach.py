@@ -17,14 +17,14 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 @click.option(
     "--stop",
     "--end",
-    "end_it",
+    "stop",
     is_flag=True,
     help="Stop the lab, such as one started with --keep, instead of attaching.",
 )
 @click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
 @click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
-def command(run: str, observe: bool, end_it: bool, lines: bool, theme: str, ascii_only: bool) -> int:
+def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_only: bool) -> int:
     """Attach to a running lab.
 
     RUN is the lab's name or number. It can be omitted if only one lab is running; otherwise the running labs are
@@ -36,17 +36,17 @@ def command(run: str, observe: bool, end_it: bool, lines: bool, theme: str, asci
     base = base_dir()
     others = [*other_bases(base)]
     if not run and len(labs := running(base, others)) > 1:
-        how = "pass a lab's name with --stop" if end_it else "choose one, as in `faultline attach 1`"
-        raise UsageError("\n".join((f"several labs are running; {how}:", *asyncio.run(_list_labs(labs)))))
-    chosen = find(base, run, others, numbered=not end_it)
-    if end_it:
-        return stop_lab(str(chosen))
+        advice = "pass a lab's name with --stop" if stop else "choose one, as in `faultline attach 1`"
+        raise UsageError("\n".join((f"several labs are running; {advice}:", *asyncio.run(_list_labs(labs)))))
+    run_dir = find(base, run, others, numbered=not stop)
+    if stop:
+        return stop_lab(str(run_dir))
     if lines or is_dumb_terminal():
         from tui.cli.lines import attach_lines
 
-        return attach_lines(str(chosen), observe=observe)
+        return attach_lines(str(run_dir), observe=observe)
     require_terminal()
-    return run_attached(str(chosen), observe=observe, theme=theme, ascii_only=ascii_only)
+    return run_attached(str(run_dir), observe=observe, theme=theme, ascii_only=ascii_only)
 
 
 async def _list_labs(labs: Sequence[Path]) -> list[str]:

@@ -32,8 +32,8 @@ from tui.cli.check_report import build_json_report, format_details, format_verdi
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 from tui.cli.witness_diagram import WIDTH
 
-EXIT = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
-_JEPSEN = b"JEPSEN"  # magic bytes of test.jepsen
+EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
+_JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
 # Files in a Jepsen store directory, in order of preference.
 _JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
 _WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
@@ -163,7 +163,8 @@ class CheckOptions(NamedTuple):
 
     Attributes:
         initial: The initial value of every key, or `UNSTATED`.
-        others: Whether several histories are checked. A multi-line report then ends with an empty line.
+        has_several_histories: Whether several histories are checked. A multi-line report then ends with an empty
+            line.
     """
 
     model: str
@@ -171,7 +172,7 @@ class CheckOptions(NamedTuple):
     steps: int
     initial: State
     as_json: bool
-    others: bool
+    has_several_histories: bool
 
 
 def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str, Any]]:
@@ -185,9 +186,9 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
     progress = Progress(source)
     try:
         with _without_garbage_collection():
-            operations, recorded = _load_operations(history, options, progress)
+            operations, is_recording = _load_operations(history, options, progress)
         # A lab begins with an empty store.
-        initial = None if recorded and options.initial == UNSTATED else options.initial
+        initial = None if is_recording and options.initial == UNSTATED else options.initial
         result = check_history(operations, options.steps, initial, progress.checker_callback(operations.count))
     except (Malformed, TextDecodeError) as error:
         raise UsageError(f"{source}:{error.line}: {error.reason}") from None
@@ -195,17 +196,17 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
         raise EnvironmentFailed(f"{source}: not enough memory to check this history") from None
     finally:
         progress.end()
-    ms = round((time.perf_counter() - started) * 1_000, 3)
+    elapsed_ms = round((time.perf_counter() - started) * 1_000, 3)
     if not options.as_json:
-        print(mask_controls(format_verdict(source, operations, result, ms)), flush=True)
+        print(mask_controls(format_verdict(source, operations, result, elapsed_ms)), flush=True)
     witnesses = [build_witness(finding, operations.by_key[finding.key]) for finding in result.findings[:1]]
     if not options.as_json:
-        lines = format_details(operations, result, witnesses, _width(), options.others)
-        if lines and options.others:
+        lines = format_details(operations, result, witnesses, _report_width(), options.has_several_histories)
+        if lines and options.has_several_histories:
             lines.append("")
         print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
-    report = build_json_report(operations, result, witnesses, ms) if options.as_json else {}
-    return EXIT.get(result.verdict, UNKNOWN), report
+    report = build_json_report(operations, result, witnesses, elapsed_ms) if options.as_json else {}
+    return EXIT_CODES.get(result.verdict, UNKNOWN), report
 
 
 @contextmanager
@@ -221,7 +222,7 @@ def _without_garbage_collection() -> Iterator[None]:
             gc.enable()
 
 
-def _width() -> int:
+def _report_width() -> int:
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else WIDTH
 
 
@@ -231,14 +232,14 @@ def _width() -> int:
 def _load_operations(history: str, options: CheckOptions, progress: Progress) -> tuple[Operations, bool]:
     """Load a history. Return its operations and whether it came from a lab recording."""
     skipped = SkipReasons()
-    records, recorded = _read_entries(history, options.format, skipped)
-    if not recorded and Path(history).is_file():  # a regular file can be reread if the fast path fails
+    records, is_recording = _read_entries(history, options.format, skipped)
+    if not is_recording and Path(history).is_file():  # a regular file can be reread if the fast path fails
         operations = build_operations_streaming(progress.track_reading(records), options.model, skipped)
         if operations is not None:
-            return operations, recorded
+            return operations, is_recording
         skipped = SkipReasons()
         records, _ = _read_entries(history, options.format, skipped)
-    return build_operations(progress.track_reading(records), options.model, skipped), recorded
+    return build_operations(progress.track_reading(records), options.model, skipped), is_recording
 
 
 def _read_entries(history: str, format_name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
@@ -255,7 +256,7 @@ def _read_entries(history: str, format_name: str, skipped: SkipReasons) -> tuple
         if history == "-" or not Path(history).is_file():
             raise UsageError("a recording cannot be read from standard input or a pipe: pass its file name")
         raise UsageError(f"{history} is a compressed recording: decompress it first")
-    if data.startswith(_JEPSEN):
+    if data.startswith(_JEPSEN_MAGIC):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
     return entries(_decode(data, format_name), format_name, skipped), False
 
@@ -268,7 +269,7 @@ def _decode(data: bytes, format_name: str) -> str:
     try:
         return decode_text(data)
     except TextDecodeError:
-        text = decode_text(data, strays=True)
+        text = decode_text(data, keep_invalid=True)
         with suppress(Malformed):
             if (format_name or detect_format(text)) == "jepsen-log":
                 return text

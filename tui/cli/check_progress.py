@@ -14,8 +14,8 @@ from typing import TextIO
 from cluster.check.formats.entry import HistoryEntry
 
 QUIET_S = 2.0
-_TERMINAL_EVERY_S = 0.2
-_LINES_EVERY_S = 10.0
+_TERMINAL_INTERVAL_S = 0.2
+_LINE_INTERVAL_S = 10.0
 # Number of records between reads of the clock.
 _RECORDS_PER_CHECK = 10_000
 
@@ -24,11 +24,11 @@ class Progress:
     """Reports progress on one history. Call `end` before writing any other output."""
 
     def __init__(self, source: str, file: TextIO | None = None, clock: Callable[[], float] = time.monotonic) -> None:
-        self._where = source
+        self._source = source
         self._file = file or sys.stderr
         self._clock = clock
         self._is_terminal = self._file.isatty()
-        self._next_s = clock() + (QUIET_S if self._is_terminal else _LINES_EVERY_S)
+        self._next_s = clock() + (QUIET_S if self._is_terminal else _LINE_INTERVAL_S)
         self._line_shown = False
 
     def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
@@ -60,9 +60,9 @@ class Progress:
         now_s = self._clock()
         if now_s < self._next_s:
             return
-        self._next_s = now_s + (_TERMINAL_EVERY_S if self._is_terminal else _LINES_EVERY_S)
+        self._next_s = now_s + (_TERMINAL_INTERVAL_S if self._is_terminal else _LINE_INTERVAL_S)
         self._line_shown = self._is_terminal
-        self._write(f"\r{message}\x1b[K" if self._is_terminal else f"{self._where}: {message}\n")
+        self._write(f"\r{message}\x1b[K" if self._is_terminal else f"{self._source}: {message}\n")
 
     def _write(self, text: str) -> None:
         try:

@@ -41,12 +41,12 @@ _SEPARATE_FILES_HINT = (
 )
 
 
-def format_verdict(source: str, operations: Operations, result: HistoryResult, ms: float) -> str:
+def format_verdict(source: str, operations: Operations, result: HistoryResult, elapsed_ms: float) -> str:
     """Format the first line of the report: the verdict and the size of the history."""
-    elapsed = f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1_000:.0f} s"
+    elapsed = f"{elapsed_ms:.0f} ms" if elapsed_ms < 10_000 else f"{elapsed_ms / 1_000:.0f} s"
     size = f"{_format_count(operations.count, 'operation')} on {_format_count(len(operations.by_key), 'key')}"
-    about = f"{size}, model {operations.model}, {elapsed}"
-    return f"{source}: {result.verdict.upper().replace('-', ' ')}  ({about})"
+    details = f"{size}, model {operations.model}, {elapsed}"
+    return f"{source}: {result.verdict.upper().replace('-', ' ')}  ({details})"
 
 
 def _format_count(count: int, noun: str) -> str:
@@ -58,20 +58,20 @@ def format_details(
     result: HistoryResult,
     witnesses: list[Witness],
     width: int = WIDTH,
-    of_several: bool = False,
+    has_several_histories: bool = False,
 ) -> list[str]:
     """Format the rest of the report: a diagram of the first violation, undecided keys and skipped records.
 
-    `of_several` is set if other histories are checked in the same invocation.
+    `has_several_histories` is set if other histories are checked in the same invocation.
     """
     lines = []
     for witness in witnesses:
-        parts = (
+        hint = (
             wrap_to_width(_SEPARATE_FILES_HINT, width)
-            if of_several and witness.reason and witness.reason.kind == UNWRITTEN
+            if has_several_histories and witness.reason and witness.reason.kind == UNWRITTEN
             else []
         )
-        lines += ["", *_headline(witness, width), *parts, "", *draw_witness(witness, width)]
+        lines += ["", *_headline(witness, width), *hint, "", *draw_witness(witness, width)]
     others = [finding.key or "the register" for finding in result.findings[1:]]
     if others:
         more = ", …" if len(others) > _UNDECIDED_SHOWN else ""
@@ -79,7 +79,7 @@ def format_details(
     lines += _undecided_lines(operations, result, width)
     if operations.passed_over:
         skipped = ", ".join(
-            f"{_SKIP_LABELS.get(what, what)} ({count:,})" for what, count in operations.passed_over.items()
+            f"{_SKIP_LABELS.get(category, category)} ({count:,})" for category, count in operations.passed_over.items()
         )
         lines += wrap_to_width(f"skipped: {skipped}", width)
     return lines
@@ -109,17 +109,17 @@ def _headline(witness: Witness, width: int) -> list[str]:
 def _initial_value_note(witness: Witness) -> str:
     if witness.reason is not None and witness.reason.kind == INITIAL:
         return "no single initial value explains both operations"
-    return f"value at the start of the diagram: {format_value(witness.before)}"
+    return f"value at the start of the diagram: {format_value(witness.value_before)}"
 
 
 def _omission_note(witness: Witness) -> str:
     if not witness.proven:
-        return f"; the diagram is incomplete: the proof needs {witness.left_out} more operations, too many to show"
-    if not witness.left_out:
+        return f"; the diagram is incomplete: the proof needs {witness.omitted} more operations, too many to show"
+    if not witness.omitted:
         return ""
     return (
-        f"; {witness.left_out:,} irrelevant operations omitted"
-        if witness.left_out > 1
+        f"; {witness.omitted:,} irrelevant operations omitted"
+        if witness.omitted > 1
         else "; 1 irrelevant operation omitted"
     )
 
@@ -130,7 +130,7 @@ def _describe_reason(reason: Reason) -> str:
     if operation is None:
         return "no operation had deleted the value" if reason.value is None else f"no operation wrote {value}"
     if reason.kind == INITIAL:
-        other = f"the {operation.said} by process {operation.process} (line {operation.line})"
+        other = f"the {operation.name} by process {operation.process} (line {operation.line})"
         other_value = format_value(observed_value(operation))
         return f"it needs the initial value {value}, but {other} needs the initial value {other_value}"
     if reason.kind == OVERWRITTEN:
@@ -138,7 +138,7 @@ def _describe_reason(reason: Reason) -> str:
         return f"{new} had replaced {value} before this operation started (line {operation.line})"
     writer = f"{value} was written only by process {operation.process}"
     if reason.kind == FAILED:
-        return f"{writer}, and that {operation.said} was reported as failed (line {operation.line})"
+        return f"{writer}, and that {operation.name} was reported as failed (line {operation.line})"
     assert reason.kind == LATER
     return f"{writer}, after this operation had finished (line {operation.line})"
 
@@ -148,9 +148,9 @@ def _describe_reason(reason: Reason) -> str:
 
 def _undecided_lines(operations: Operations, result: HistoryResult, width: int) -> list[str]:
     lines: list[str] = []
-    others = {key: why for key, why in result.undecided.items() if key not in result.first_values}
-    for key, why in list(others.items())[:_UNDECIDED_SHOWN]:
-        lines += wrap_to_width(f"undecided: {key or 'the register'}: {why}", width)
+    others = {key: reason for key, reason in result.undecided.items() if key not in result.first_values}
+    for key, reason in list(others.items())[:_UNDECIDED_SHOWN]:
+        lines += wrap_to_width(f"undecided: {key or 'the register'}: {reason}", width)
     if len(others) > _UNDECIDED_SHOWN:
         lines.append(f"undecided: {len(others) - _UNDECIDED_SHOWN} more")
     if not operations.completed:
@@ -191,14 +191,14 @@ def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int,
 
 
 def build_json_report(
-    operations: Operations, result: HistoryResult, witnesses: list[Witness], ms: float
+    operations: Operations, result: HistoryResult, witnesses: list[Witness], elapsed_ms: float
 ) -> dict[str, Any]:
     return {
         "verdict": result.verdict,
         "model": operations.model,
         "ops": operations.count,
         "keys": len(operations.by_key),
-        "ms": ms,
+        "ms": elapsed_ms,
         "steps": result.steps,
         "violated": [finding.key for finding in result.findings],
         "undecided": result.undecided,
@@ -212,23 +212,23 @@ def _witness_document(witness: Witness) -> dict[str, Any]:
     """Build the JSON witness. Values are EDN text, so that 1 and "1" differ. Times are the history's nanoseconds."""
     return {
         "key": witness.key,
-        "before": witness.before,
-        "left_out": witness.left_out,
+        "before": witness.value_before,
+        "left_out": witness.omitted,
         "proven": witness.proven,
         "reason": None if witness.reason is None else _reason_document(witness.reason),
         "operations": [
             {
                 "process": entry.operation.process,
                 "node": entry.operation.node,
-                "f": entry.operation.said,
+                "f": entry.operation.name,
                 "expect": entry.operation.expect,
                 "value": entry.operation.value,
                 "type": entry.operation.outcome or "open",
                 "invoked_ns": entry.operation.invoked_ns,
-                "returned_ns": entry.operation.returned_ns if entry.ended is not None else None,
+                "returned_ns": entry.operation.returned_ns if entry.returned_at is not None else None,
                 "line": entry.operation.line,
-                "could_see": entry.could_see,
-                "could_see_more": entry.more,
+                "could_see": entry.possible_values,
+                "could_see_more": entry.has_more_values,
                 "culprit": entry.culprit,
             }
             for entry in witness.shown

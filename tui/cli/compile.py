@@ -19,9 +19,9 @@ Examples:
 
 
 @click.command("compile", epilog=EPILOG)
-@click.option("--remove", "take_away", is_flag=True, help="Remove the compiled modules.")
+@click.option("--remove", "remove_modules", is_flag=True, help="Remove the compiled modules.")
 @click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-def command(take_away: bool, as_json: bool) -> int:
+def command(remove_modules: bool, as_json: bool) -> int:
     """Compile the protocol state machines, the simulator and the checker.
 
     Compiling is optional and roughly halves simulation time. The compiled modules are used only after test seeds give
@@ -31,17 +31,18 @@ def command(take_away: bool, as_json: bool) -> int:
     """
     from tui.tools.compiler import compile_modules, remove
 
-    if take_away:
+    if remove_modules:
         print(
             "compiled modules removed" if remove(native.build_directory()) else "no compiled modules to remove",
             file=sys.stderr,
         )
         return GOOD
-    done = compile_modules(lambda line: print(f"faultline: {line}", file=sys.stderr, flush=True))
+    result = compile_modules(lambda line: print(f"faultline: {line}", file=sys.stderr, flush=True))
     if as_json:
-        sys.stdout.buffer.write(msgspec.json.encode(done) + b"\n")
+        sys.stdout.buffer.write(msgspec.json.encode(result) + b"\n")
     else:
         print(
-            f"{done.modules} modules compiled: identical results on {done.seeds} seeds, {done.speedup:g} times as fast"
+            f"{result.modules} modules compiled: "
+            f"identical results on {result.seeds} seeds, {result.speedup:g} times as fast"
         )
     return GOOD

@@ -1,4 +1,4 @@
-"""Describes the data that is lost when only the readable part of a damaged log is used."""
+"""Describes what is lost when a node's damaged write-ahead log is read only up to the damage."""
 
 from __future__ import annotations
 
@@ -6,8 +6,11 @@ from collections.abc import Sequence
 
 
 def describe_log_damage(damage: Sequence[str], last: int, last_seen: int) -> list[str]:
-    """Return one line per damaged location and one for the lost entries. `last` is the last index that was kept."""
-    lines = [f"log damaged; discarded everything from: {place}" for place in damage]
+    """Return one line per damaged location, and one for the lost entries.
+
+    `last` is the last log index that was kept, and `last_seen` the highest index found anywhere in the damaged log.
+    """
+    lines = [f"log damaged; discarded everything from: {location}" for location in damage]
     if last_seen > last:
         lines.append(f"entries {last + 1} to {last_seen} are lost, and possibly later ones")
     elif damage:

@@ -66,7 +66,10 @@ def require_terminal() -> None:
 
 
 def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, reads_stdin: bool) -> int:
-    """Start a lab and show it in the dashboard. Return the exit code."""
+    """Start a lab, run the script `steps` on it, and show it in the dashboard. Return the exit code.
+
+    Set `reads_stdin` if the script came from standard input. The dashboard then reopens the terminal for its keys.
+    """
     if reads_stdin:
         try:
             os.dup2(os.open("/dev/tty", os.O_RDWR), 0)
@@ -83,7 +86,7 @@ def run_attached(run_dir: str, *, observe: bool, theme: str, ascii_only: bool) -
 
 def stop_lab(run_dir: str) -> int:
     """Stop a running lab, even if other clients are attached."""
-    return asyncio.run(_end_lab(run_dir))
+    return asyncio.run(_stop_lab(run_dir))
 
 
 def show_session(session: Session, initial: ClusterView, ui: UiState, theme: str) -> int:
@@ -98,7 +101,7 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
     ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
-    with Splash(session.initial, replace(ui, ascii=_draws_ascii(ui), tabs=load_modes().tabs)) as splash:
+    with Splash(session.initial, replace(ui, ascii=_uses_ascii(ui), tabs=load_modes().tabs)) as splash:
         session.peek(splash.feed)
         await loading
         code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), splash)
@@ -115,7 +118,7 @@ async def _attach_and_show(run_dir: str, observe: bool, theme: str, ascii_only: 
     return code
 
 
-async def _end_lab(run_dir: str) -> int:
+async def _stop_lab(run_dir: str) -> int:
     session = await LiveSession.attach(run_dir)
     await session.close(end=True)
     _print_notice(f"lab {session.run_dir.name} stopped")
@@ -130,6 +133,7 @@ async def _show(
     script: ScriptTracker | None = None,
     splash: Splash | None = None,
 ) -> int:
+    """Run the dashboard on an open session, print the exit summary and return the exit code."""
     from tui.app import DashboardOptions
 
     app = build_app(session, initial, ui, theme, DashboardOptions([IncidentsMode(runs_home())]))
@@ -149,7 +153,7 @@ async def _show(
     return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
 
 
-def _draws_ascii(ui: UiState) -> bool:
+def _uses_ascii(ui: UiState) -> bool:
     """Resolve the ASCII setting as `build_app` does, without loading themes."""
     from tui.shell.config import load_config
 
@@ -186,9 +190,9 @@ async def run_app(
         stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)
     )
     saved_history = app.store.ui.past
-    taken = splash.hand_over if splash is not None else None
+    on_start = splash.hand_over if splash is not None else None
     # Textual only calls `driver_class`, so a partial can stand in for the class.
-    app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]
+    app.driver_class = partial(TerminalOutputDriver, on_start=on_start)  # type: ignore[assignment]
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.disable()
     loop = asyncio.get_running_loop()
@@ -214,13 +218,13 @@ def _exit_on_signals(app: FaultlineApp) -> list[signal.Signals]:
     """Make termination signals exit the app cleanly, restoring the terminal. Return the list that collects them."""
     received: list[signal.Signals] = []
 
-    def leave(signum: signal.Signals) -> None:
+    def exit_app(signum: signal.Signals) -> None:
         received.append(signum)
         app.exit()
 
     for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(signum) is not signal.SIG_IGN:
-            asyncio.get_running_loop().add_signal_handler(signum, leave, signum)
+            asyncio.get_running_loop().add_signal_handler(signum, exit_app, signum)
     return received
 
 

@@ -18,7 +18,7 @@ OVERDUE_AFTER = 100
 
 
 def collect_when_idle(timers: Timers, get_ui_state: Callable[[], object]) -> None:
-    """Freeze the existing objects and start collecting when idle.
+    """Exclude the existing objects from collection (`gc.freeze`), and start collecting when input is idle.
 
     `get_ui_state` must return a different object whenever input has changed the UI state.
     """

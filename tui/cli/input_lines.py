@@ -18,16 +18,16 @@ _POLL_INTERVAL_S = 0.02
 
 
 class InputWatcher:
-    """Calls `readable` whenever reading `source` would not block. Unlike `loop.add_reader`, it accepts any file."""
+    """Calls `on_readable` whenever reading `source` would not block. Unlike `loop.add_reader`, it accepts any file."""
 
-    def __init__(self, source: int, readable: Callable[[], None]) -> None:
+    def __init__(self, source: int, on_readable: Callable[[], None]) -> None:
         self._source = source
-        self._readable = readable
+        self._on_readable = on_readable
         self._next_poll: asyncio.Handle | None = None
 
     def start(self) -> None:
         loop = asyncio.get_running_loop()
-        if not try_add_reader(loop, self._source, self._readable):
+        if not try_add_reader(loop, self._source, self._on_readable):
             self._next_poll = loop.call_soon(self._poll)
 
     def stop(self) -> None:
@@ -41,19 +41,19 @@ class InputWatcher:
         # Scheduled first, so that the callback can cancel it.
         self._next_poll = asyncio.get_running_loop().call_later(0 if ready else _POLL_INTERVAL_S, self._poll)
         if ready:
-            self._readable()
+            self._on_readable()
 
 
 class InputLines:
-    """Calls `line` for each input line, `on_eof` at every EOF (including Ctrl-D), and `on_error` if a read fails."""
+    """Calls `on_line` for each line, `on_eof` at every EOF (including Ctrl-D), and `on_error` if a read fails."""
 
     def __init__(
-        self, source: int, line: Callable[[str], None], on_eof: Callable[[], None], on_error: Callable[[], None]
+        self, source: int, on_line: Callable[[str], None], on_eof: Callable[[], None], on_error: Callable[[], None]
     ) -> None:
         self._source = source
-        self._line = line
-        self._ended = on_eof
-        self._gone = on_error
+        self._on_line = on_line
+        self._on_eof = on_eof
+        self._on_error = on_error
         self._partial_line = b""
         self._watcher = InputWatcher(source, self._read)
 
@@ -68,13 +68,13 @@ class InputLines:
             data = os.read(self._source, BYTES_MAX)
         except OSError:
             self.stop()
-            self._gone()
+            self._on_error()
             return
         *lines, self._partial_line = (self._partial_line + (data or b"\n" * bool(self._partial_line))).split(b"\n")
         self._partial_line = self._partial_line[-BYTES_MAX:]
         for line in lines:
-            self._line(line.decode("utf-8", "replace").strip())
+            self._on_line(line.decode("utf-8", "replace").strip())
         if not data:
             if not os.isatty(self._source):  # a terminal stays readable after Ctrl-D
                 self.stop()
-            self._ended()
+            self._on_eof()

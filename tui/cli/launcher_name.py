@@ -1,4 +1,4 @@
-"""Adapts the commands in messages to how faultline was started, such as `./faultline` in a checkout."""
+"""Rewrites the commands that messages suggest to match how faultline was started, such as `./faultline`."""
 
 from __future__ import annotations
 

@@ -46,6 +46,7 @@ POLL_INTERVAL_S = 0.1
 WELCOME = (
     "Type a command and press enter. Type help to list the commands, or enter an empty line for the cluster status."
 )
+# The words that the client handles itself: word -> (function that builds the output, description for the help).
 QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     "": (plain_text.describe_status, "the cluster status. You can also type status"),
     "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
@@ -62,19 +63,19 @@ QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
 def run_lines(spec: LabSpec, steps: Steps) -> int:
     """Start a lab and run the line-based client. Return the exit code."""
 
-    async def opened() -> int:
+    async def open_and_run() -> int:
         return await _run_client(await LiveSession.open(spec), steps)
 
-    return asyncio.run(opened())
+    return asyncio.run(open_and_run())
 
 
 def attach_lines(run_dir: str, *, observe: bool) -> int:
     """Attach the line-based client to a running lab. Return the exit code."""
 
-    async def attached() -> int:
+    async def attach_and_run() -> int:
         return await _run_client(await LiveSession.attach(run_dir, observer=observe))
 
-    return asyncio.run(attached())
+    return asyncio.run(attach_and_run())
 
 
 def print_line(text: str) -> None:
@@ -88,7 +89,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
     store = Store(session.initial, UiState(observer=session.observer), seat=session.name)
-    client = LineClient(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
+    client = LineClient(session, store, steps, interactive=os.isatty(source), quits_at_once=at_once)
     lines = InputLines(source, client.handle_line, client.handle_eof, client.terminate)
     loop = asyncio.get_running_loop()
     handlers = {
@@ -100,7 +101,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     for number, handler in handlers.items():
         if signal.getsignal(number) is not signal.SIG_IGN:
             loop.add_signal_handler(number, handler)
-    if client.asks:
+    if client.interactive:
         print_line(WELCOME)
     async with asyncio.TaskGroup() as tasks:
         coroutines = (
@@ -111,7 +112,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
         )
         others = [tasks.create_task(work) for work in coroutines]
         lines.start()
-        await client.left.wait()
+        await client.finished.wait()
         lines.stop()
         for task in others:
             task.cancel()
@@ -132,39 +133,45 @@ class LineClient:
     """A line-based client: sends the user's commands to a lab and prints its events as sentences.
 
     Attributes:
-        left: Set when the user quits or the lab stops.
-        asks: Whether the input is interactive. Piped commands run without confirmation, and the client exits after the
-            last response.
+        finished: Set when the user quits or the lab stops.
+        interactive: Whether the input is a terminal. Piped commands run without confirmation, and the client exits
+            after the last response.
     """
 
     def __init__(
-        self, session: LiveSession, store: Store, steps: Steps = (), *, asks: bool = True, leaves_at_once: bool = False
+        self,
+        session: LiveSession,
+        store: Store,
+        steps: Steps = (),
+        *,
+        interactive: bool = True,
+        quits_at_once: bool = False,
     ) -> None:
         self._session = session
         self.store = store
         self.script = ScriptTracker(steps, session.name)
-        self.left = asyncio.Event()
-        self.asks = asks
-        self._leaves_at_once = leaves_at_once
+        self.finished = asyncio.Event()
+        self.interactive = interactive
+        self._quits_at_once = quits_at_once
         self._commands: asyncio.Queue[str] = asyncio.Queue()
         self._pending_count = 0  # commands awaiting a response
         self._input_ended = False  # piped input has reached EOF
         self._script_exit_code = GOOD
-        self._announcer = Announcer(advises=asks and not store.ui.observer)
+        self._announcer = Announcer(advises=interactive and not store.ui.observer)
         self._command_to_confirm: CheckedCommand | None = None
         self._confirming_quit = False  # the previous line asked to quit and needs confirmation
         self._signalled = False
-        self._lost = ""  # the error message, if the connection to the lab was lost
+        self._connection_error = ""  # the error message, if the connection to the lab was lost
 
     def exit_code(self) -> int:
         """Return the exit code: the checkers' verdict, unless the client was interrupted or lost its connection."""
         if self._signalled:
             return INTERRUPTED
-        if self._lost:
+        if self._connection_error:
             return ENVIRONMENT
         if code := derive_interactive_verdict(self.store.view, self.script).code:
             return int(code)
-        return GOOD if self.asks else self._script_exit_code
+        return GOOD if self.interactive else self._script_exit_code
 
     # ---- events from the lab ----------------------------------------------------------------------------------------
 
@@ -181,9 +188,9 @@ class LineClient:
                 ):
                     self._record_response(ok=done.ok)
         except FaultlineError as error:
-            self._lost = str(error)
+            self._connection_error = str(error)
             print_line(plain_text.plain(f"Lost the connection to the lab: {error}."))
-        self.left.set()
+        self.finished.set()
 
     async def announce(self) -> None:
         """Poll the announcer, so that a settled state is announced even when no events arrive."""
@@ -201,15 +208,15 @@ class LineClient:
         """Handle one input line: a confirmation, a query or a lab command."""
         unconfirmed = self._command_to_confirm
         self._command_to_confirm = None
-        leaving = self._confirming_quit
+        was_confirming_quit = self._confirming_quit
         self._confirming_quit = False
         if unconfirmed is not None and line.lower() in ((unconfirmed.typed,) if unconfirmed.typed else ("y", "yes")):
             self._enqueue(unconfirmed.text)
         elif unconfirmed is not None and line.lower() in ("", "n", "no"):
             print_line("Cancelled.")
         elif line in ("q", "quit", "exit"):
-            self._confirming_quit = leaving
-            self.leave()
+            self._confirming_quit = was_confirming_quit
+            self.request_quit()
         elif line.split(" ")[0] in ("help", "h", "?"):
             for text in _help(line.partition(" ")[2].strip()):
                 print_line(text)
@@ -243,7 +250,7 @@ class LineClient:
             print_line(f"Error: {plain_text.with_full_stop(problem)}{more}")
             self._script_exit_code = USAGE
             return
-        if not command.sentence or not self.asks:
+        if not command.sentence or not self.interactive:
             self._enqueue(command.text)
             return
         self._command_to_confirm = command
@@ -273,22 +280,22 @@ class LineClient:
 
     def handle_eof(self) -> None:
         """Handle EOF: quit if interactive, or else exit once all responses have arrived."""
-        if self.asks:
-            self.leave()
+        if self.interactive:
+            self.request_quit()
         else:
             self._input_ended = True
             self._exit_if_script_done()
 
     def _exit_if_script_done(self) -> None:
         if self._input_ended and self._pending_count <= 0:
-            self.left.set()
+            self.finished.set()
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         """Quit. If that would stop the lab, first ask the user to confirm by quitting again."""
         store = self.store
         stop_warning = quit_sentence(store.view, store.ui, store.seat)
-        if self._confirming_quit or self._leaves_at_once or not stop_warning:
-            self.left.set()
+        if self._confirming_quit or self._quits_at_once or not stop_warning:
+            self.finished.set()
             return
         self._confirming_quit = True
         print_line(
@@ -312,13 +319,13 @@ class LineClient:
 
     def handle_interrupt(self) -> None:
         """Handle Ctrl-C like `quit`, but exit with the interrupt code."""
-        self.leave()
-        self._signalled = self.left.is_set()
+        self.request_quit()
+        self._signalled = self.finished.is_set()
 
     def terminate(self) -> None:
         """Exit at once, after a termination signal or the loss of the terminal."""
         self._signalled = True
-        self.left.set()
+        self.finished.set()
 
 
 def _help(topic: str) -> list[str]:

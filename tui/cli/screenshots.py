@@ -107,6 +107,7 @@ def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
 
 
 async def _capture_drill(runs: Path, out: Path) -> None:
+    """Run a real drill until its first alert, and capture the on-call console."""
     from scenarios.drill.factory import load_drill_spec
     from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import capture_dashboard
@@ -143,6 +144,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
 
 
 async def _capture_debugger(out: Path) -> None:
+    """Run a simulation, and capture the debugger."""
     from cluster.sim.debugger import Debugger
     from cluster.sim.setup import Setup
     from tui.modes.debugger.run import DebugRun
@@ -225,7 +227,7 @@ def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
 
     with contextlib.closing(Recording(str(path))) as recording:
         views = {
-            shot.name: view_when(recording.events(0, recording.count), shot.wanted, shot.later_us) for shot in shots
+            shot.name: view_when(recording.events(0, recording.count), shot.condition, shot.delay_us) for shot in shots
         }
     return {name: view for name, view in views.items() if view is not None}
 
@@ -235,5 +237,5 @@ def _record_animation(out: Path) -> None:
 
     path = out / f"{ANIMATION.name}.gif"
     _print_progress(f"recording {ANIMATION.name}: {ANIMATION.seconds:.0f} s")
-    write_gif(record(ANIMATION.arguments, ANIMATION.size, ANIMATION.acts, ANIMATION.seconds), path)
+    write_gif(record(ANIMATION.arguments, ANIMATION.size, ANIMATION.keystrokes, ANIMATION.seconds), path)
     _print_progress(str(path))

@@ -1,7 +1,7 @@
 """Draws the dashboard's top two rows while Textual loads, so that the user sees the first election at once.
 
 Invariants:
-- The rows come from the dashboard's own `title` and `pulse` panes, drawn in the terminal's default palette.
+- The rows are the dashboard's own title bar and summary bar (`pulse`), drawn in the terminal's default palette.
 - The terminal is restored unless it has been handed over to the dashboard.
 """
 
@@ -72,11 +72,15 @@ class Splash:
             self._write(LEAVE_ALT_SCREEN)
 
     def feed(self, batch: tuple[Event, ...]) -> None:
+        """Apply a batch of events to the view, and redraw the rows."""
         self._view = fold_all(self._view, batch)
         self._draw()
 
     def hand_over(self, write: Callable[[str], None]) -> None:
-        """Hand the terminal over to the dashboard. Resend the rows through `write`, as many terminals clear here."""
+        """Hand the terminal over to the dashboard, whose driver writes with `write`.
+
+        The rows are sent again, because many terminals clear the screen when the dashboard starts.
+        """
         if not self._handed_over:
             self._handed_over = True
             write(self._drawn)

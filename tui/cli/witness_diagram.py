@@ -1,5 +1,7 @@
 """Draws a linearizability witness as text: one lane per process, followed by a table of the operations.
 
+A *witness* is a small set of operations on one key that cannot be linearized (see `cluster.check.witness`).
+
 Invariants:
 - No line exceeds `width`, whatever names and values the history has.
 - The horizontal axis shows order, not duration. Each invocation and return gets its own column if there is room.
@@ -30,7 +32,7 @@ def draw_witness(witness: Witness, width: int = WIDTH) -> list[str]:
     """Return the lanes and the operation table. A large witness shows only its last operations, with a note."""
     shown = witness.shown[-OPERATIONS_MAX:]
     omitted = len(witness.shown) - len(shown)
-    lines = [*_lanes(shown, width), "", *_operation_rows(shown, width)]
+    lines = [*_draw_lanes(shown, width), "", *_operation_rows(shown, width)]
     if omitted:
         lines += wrap_to_width(f"({omitted} earlier operations omitted; see --json)", width)
     return lines
@@ -39,7 +41,7 @@ def draw_witness(witness: Witness, width: int = WIDTH) -> list[str]:
 # ---- lanes ----------------------------------------------------------------------------------------------------------
 
 
-def _lanes(shown: Sequence[WitnessOperation], width: int) -> list[str]:
+def _draw_lanes(shown: Sequence[WitnessOperation], width: int) -> list[str]:
     processes = list(dict.fromkeys(entry.operation.process for entry in shown))
     names = {process: _shorten_name(f"process {process}") for process in processes}
     margin = max(map(len, names.values())) + 2
@@ -52,7 +54,7 @@ def _lanes(shown: Sequence[WitnessOperation], width: int) -> list[str]:
         lane = [" "] * (end + 1)
         for label, entry in zip(labels, shown, strict=True):
             if entry.operation.process == process:
-                _draw(lane, entry, label, columns)
+                _draw_operation(lane, entry, label, columns)
         lines.append(f"{names[process]:<{margin}}{''.join(lane)}".rstrip())
     return lines
 
@@ -64,41 +66,49 @@ def _shorten_name(name: str) -> str:
 
 
 def _shorten_labels(
-    shown: Sequence[WitnessOperation], labels: list[str], room: int
+    shown: Sequence[WitnessOperation], labels: list[str], max_width: int
 ) -> tuple[list[str], dict[int, int], int]:
-    """Reduce the longest labels to their letters until the lanes fit in `room`.
+    """Reduce the longest labels to their letters until the lanes fit in `max_width`.
 
     Return the labels, the column of each history position, and the last column.
     """
     while True:
-        columns, end = _columns(shown, labels)
-        if end < room:
+        columns, end = _assign_columns(shown, labels)
+        if end < max_width:
             return labels, columns, end
         longest = max(map(len, labels))
         if longest == 1:
             break
         labels = [label.split()[0] if len(label) == longest else label for label in labels]
-    return labels, {place: column * (room - 1) // end for place, column in columns.items()}, room - 1
+    return labels, {position: column * (max_width - 1) // end for position, column in columns.items()}, max_width - 1
 
 
-def _columns(shown: Sequence[WitnessOperation], labels: Sequence[str]) -> tuple[dict[int, int], int]:
+def _assign_columns(shown: Sequence[WitnessOperation], labels: Sequence[str]) -> tuple[dict[int, int], int]:
     """Assign each history position the leftmost column that the labels allow. Also return the last column."""
     columns: dict[int, int] = {}
     last = -_COLUMN_GAP_MIN
-    for place in sorted({entry.begun for entry in shown} | {entry.ended for entry in shown if entry.ended is not None}):
-        needed = [columns[e.begun] + len(label) + 1 for e, label in zip(shown, labels, strict=True) if e.ended == place]
-        last = columns[place] = max(last + _COLUMN_GAP_MIN, *needed, 0)
-    open_ = [columns[e.begun] + len(label) + 1 for e, label in zip(shown, labels, strict=True) if e.ended is None]
+    for position in sorted(
+        {entry.invoked_at for entry in shown} | {entry.returned_at for entry in shown if entry.returned_at is not None}
+    ):
+        needed = [
+            columns[e.invoked_at] + len(label) + 1
+            for e, label in zip(shown, labels, strict=True)
+            if e.returned_at == position
+        ]
+        last = columns[position] = max(last + _COLUMN_GAP_MIN, *needed, 0)
+    open_ = [
+        columns[e.invoked_at] + len(label) + 1 for e, label in zip(shown, labels, strict=True) if e.returned_at is None
+    ]
     return columns, max(last, *open_, 0)
 
 
-def _draw(lane: list[str], entry: WitnessOperation, label: str, columns: dict[int, int]) -> None:
+def _draw_operation(lane: list[str], entry: WitnessOperation, label: str, columns: dict[int, int]) -> None:
     """Draw an operation's interval and label into `lane`. `columns` maps history positions to columns."""
-    left = columns[entry.begun]
-    right = len(lane) - 1 if entry.ended is None else columns[entry.ended]
-    lane[left : right + 1] = ("┄" if entry.ended is None else "─") * (right + 1 - left)
+    left = columns[entry.invoked_at]
+    right = len(lane) - 1 if entry.returned_at is None else columns[entry.returned_at]
+    lane[left : right + 1] = ("┄" if entry.returned_at is None else "─") * (right + 1 - left)
     lane[left] = "├"
-    if entry.ended is not None:
+    if entry.returned_at is not None:
         lane[right] = "┤"
     if right - left > len(label):
         lane[left + 1 : left + 1 + len(label)] = label
@@ -145,9 +155,9 @@ def _operation_rows(shown: Sequence[WitnessOperation], width: int) -> list[str]:
             lines += _indented("  ".join(cell for cell in row[2:] if cell), width)
         else:
             lines.append(line)
-        if entry.could_see is not None:
+        if entry.possible_values is not None:
             label = "possible current values:" if entry.operation.f == "cas" else "valid results:"
-            lines += _indented(f"{label} {format_alternatives(entry.could_see, entry.more)}", width)
+            lines += _indented(f"{label} {format_alternatives(entry.possible_values, entry.has_more_values)}", width)
     return lines
 
 
@@ -162,31 +172,31 @@ def describe_operation(entry: WitnessOperation) -> str:
     argument = format_value(operation.value)
     if operation.f == "cas":
         argument = f"{format_value(operation.expect)} → {argument}"
-    elif operation.said in ("delete", "del"):
+    elif operation.name in ("delete", "del"):
         argument = ""
     failed = " failed" if operation.outcome == "fail" else ""
-    return f"{operation.said} {argument}".strip() + failed
+    return f"{operation.name} {argument}".strip() + failed
 
 
 def format_value(value: State) -> str:
     """Format a value, or `nil` for None. Elide the middle of a very long value."""
     if value is None:
         return "nil"
-    left_out = len(value) - VALUE_MAX
-    if left_out <= 0:
+    omitted = len(value) - VALUE_MAX
+    if omitted <= 0:
         return value
-    return f"{value[: VALUE_MAX // 2]} …({left_out:,} characters omitted; see --json)… {value[-VALUE_MAX // 2 :]}"
+    return f"{value[: VALUE_MAX // 2]} …({omitted:,} characters omitted; see --json)… {value[-VALUE_MAX // 2 :]}"
 
 
 def _format_interval(entry: WitnessOperation, since_ns: int, size: int, unit: str) -> str:
     """Format an operation's invocation and return times, relative to `since_ns`."""
     operation = entry.operation
-    ended = "unknown" if operation.outcome == "info" else "open"
-    if entry.ended is not None:
-        ended = "" if operation.returned_ns is None else f"{(operation.returned_ns - since_ns) / size:.3f} {unit}"
+    end_text = "unknown" if operation.outcome == "info" else "open"
+    if entry.returned_at is not None:
+        end_text = "" if operation.returned_ns is None else f"{(operation.returned_ns - since_ns) / size:.3f} {unit}"
     if operation.invoked_ns is None:
-        return ended if entry.ended is None else ""
-    return f"{(operation.invoked_ns - since_ns) / size:.3f} – {ended}"
+        return end_text if entry.returned_at is None else ""
+    return f"{(operation.invoked_ns - since_ns) / size:.3f} – {end_text}"
 
 
 def format_alternatives(values: Iterable[State], more: bool = False) -> str:

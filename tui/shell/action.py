@@ -1,6 +1,7 @@
 """`Action`: the declaration of a key, from which the footer, the help and the command palette are derived.
 
-Invariant: an observer has no key that sends a command, and a disarmed keyboard has no key that injects a fault.
+Invariant: a read-only observer has no key that sends a command. While the user has *disarmed* the keyboard with `!`, no
+key injects a fault.
 """
 
 from __future__ import annotations
@@ -23,16 +24,19 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         name: Unique among all modes.
-        keys: Textual's key names. `spare` keys apply only where no other action has them.
-        shown: The key as it is written on screen.
+        keys: The keys, by their names in Textual.
+        fallback_keys: Further keys, which apply only where no other action has them.
+        key_label: The key as it is written on screen.
         scope: The action exists while the current mode's `Mode.scopes` contains this name.
         group: The help topic. The actions of `TAB_GROUP` also appear as tabs in the title bar.
         order: The sort key within the topic. Ties keep their declaration order, the shell's actions first.
         label: The name in the footer, the help and the palette.
-        text: The template of the command that the action sends, or "". `{T}` is the target. The command's verb
+        command: The template of the command that the action sends, or "". `{T}` is the target. The command's verb
             supplies the default help text and the danger level.
-        risk: The danger level of an action that can lead to one of several commands.
-        who: "all", "operator", "observer", "replay", or "runner" for the user who owns a local incident run.
+        description: The help text, or "" to use that of the command.
+        danger_override: The danger level of an action that can lead to one of several commands.
+        role: Who may use it: "all", "operator" (a client that may send commands), "observer", "replay" (the viewer
+            of a recording), or "runner" (the user who started a local incident run).
         keywords: Further words that find the action in the help.
     """
 
@@ -52,7 +56,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def verb(self) -> str:
-        """Return the stored name of the verb that the action submits, or ""."""
+        """The name under which the action's command is stored (`Verb.verb`), or "" if it sends no command."""
         verb = verb_at(self.text)
         return verb.verb if verb is not None else ""
 
@@ -91,4 +95,5 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         return self.allowed(ui) or self.who == "runner" or (self.who == "operator" and not ui.observer)
 
 
+# The duration of a pause if the user presses enter at the prompt.
 PAUSE_S_DEFAULT = 3

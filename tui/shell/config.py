@@ -1,6 +1,7 @@
 """Loads the user's settings, records the source of each value, and saves choices made in the dashboard.
 
-Precedence, highest first: command-line option, environment variable, `config.toml`, saved choice, default.
+Precedence, highest first: command-line option, environment variable, `config.toml`, saved choice, default. A *saved
+choice* is a value that the user selected in the dashboard, such as a theme. It is stored in `choices.json`.
 
 Invariant: an invalid line never prevents startup. It is skipped and reported with its location and the expected value.
 """
@@ -36,7 +37,12 @@ HISTORY_KEY = "lines"
 
 
 class Setting(NamedTuple):
-    """A setting. `read` normalizes a value, and raises `UsageError` or returns "" if the value is invalid."""
+    """A setting's definition.
+
+    Attributes:
+        expected: A description of the valid values, for warnings.
+        parse: Normalizes a value. It raises `UsageError` or returns "" if the value is invalid.
+    """
 
     default: str
     expected: str
@@ -50,7 +56,7 @@ def _one_of(*values: str) -> Setting:
 
 
 SETTINGS = {
-    "theme": Setting(AUTO, f'"{AUTO}" or a theme name (press T to list them)', lambda text: _theme_named(text)),
+    "theme": Setting(AUTO, f'"{AUTO}" or a theme name (press T to list them)', lambda text: _parse_theme(text)),
     "glyphs": _one_of("unicode", "ascii"),
     "motion": _one_of("full", "reduced"),
     "quit": _one_of("ask", "at-once"),
@@ -73,7 +79,7 @@ def _spellings(name: str) -> list[str]:
     return [*(alias for alias, target in ALIASES.items() if target == name), name]
 
 
-def _theme_named(text: str) -> str:
+def _parse_theme(text: str) -> str:
     from textual.theme import BUILTIN_THEMES  # a slow import, which reading the other settings must not trigger
 
     from tui.widgets.themes import THEMES, theme_named
@@ -86,7 +92,7 @@ class SettingValue(msgspec.Struct, frozen=True):
 
     Attributes:
         source: Where the value came from, for display.
-        chosen: Whether it is a default or a saved choice, which a new choice in the dashboard may replace.
+        replaceable: Whether it is a default or a saved choice, which a new choice in the dashboard may replace.
     """
 
     text: str
@@ -98,9 +104,9 @@ class Config(msgspec.Struct, frozen=True):
     """The effective settings and the state saved by earlier sessions.
 
     Attributes:
-        complaints: Warnings about settings that were ignored.
-        newcomer: Whether the user has never sent a command.
-        lines: The command history, oldest first.
+        warnings: Warnings about settings that were ignored.
+        is_new_user: Whether the user has never sent a command.
+        history: The command history, oldest first.
     """
 
     values: dict[str, SettingValue] = {}
@@ -129,13 +135,13 @@ def load_config(
     names = [_resolve_alias(name) for name in names]
     options = {_resolve_alias(name): text for name, text in options.items()}
     from_file, complaints = _settings_from_file(file, names) if file is not None else ({}, [])
-    kept = _saved_choices(home)
+    saved = _saved_choices(home)
     values = {}
     for name in names:
         setting = SETTINGS[name]
         values[name] = SettingValue(setting.default, "default", chosen=True)
         for key in _spellings(name):
-            if chosen := _accepted_value(setting, kept.get(key)):
+            if chosen := _accepted_value(setting, saved.get(key)):
                 values[name] = SettingValue(chosen, "last choice", chosen=True)
         for key in _spellings(name):
             values[name] = from_file.get(key, values[name])
@@ -148,10 +154,10 @@ def load_config(
                 complaints.append(f"{variable}={given}: expected {setting.expected}")
         if options.get(name):
             values[name] = SettingValue(options[name], "option", chosen=False)
-    before = kept.get(HISTORY_KEY)
-    lines = tuple(line for line in before if isinstance(line, str)) if isinstance(before, list) else ()
+    saved_history = saved.get(HISTORY_KEY)
+    lines = tuple(line for line in saved_history if isinstance(line, str)) if isinstance(saved_history, list) else ()
     return Config(
-        values, tuple(complaints[:WARNINGS_MAX]), newcomer=SENT_COMMAND_KEY not in kept, lines=lines[-HISTORY_MAX:]
+        values, tuple(complaints[:WARNINGS_MAX]), newcomer=SENT_COMMAND_KEY not in saved, lines=lines[-HISTORY_MAX:]
     )
 
 
@@ -181,17 +187,19 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
         name = _resolve_alias(key)
         if name not in SETTINGS and len(complaints) >= WARNINGS_MAX:
             continue
-        place = f"{path}:{_line_of(key, lines)}"
+        location = f"{path}:{_line_of(key, lines)}"
         if name not in SETTINGS:
             complaints.append(
-                f"{place}: unknown setting {key!r}{did_you_mean(key, SETTINGS)} (choose from {', '.join(SETTINGS)})"
+                f"{location}: unknown setting {key!r}{did_you_mean(key, SETTINGS)} (choose from {', '.join(SETTINGS)})"
             )
         elif name not in names:
             continue
         elif text := _accepted_value(SETTINGS[name], value):
-            values[key] = SettingValue(text, place, chosen=False)
+            values[key] = SettingValue(text, location, chosen=False)
         else:
-            complaints.append(f"{place}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}")
+            complaints.append(
+                f"{location}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}"
+            )
     return values, complaints
 
 
@@ -215,8 +223,8 @@ def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, ob
 
 
 def _line_of(name: str, lines: list[str]) -> int:
-    begins = re.compile(rf"""\s*\[*\s*["']?{re.escape(name)}\b""")
-    return next((number for number, line in enumerate(lines, 1) if begins.match(line)), 1)
+    pattern = re.compile(rf"""\s*\[*\s*["']?{re.escape(name)}\b""")
+    return next((number for number, line in enumerate(lines, 1) if pattern.match(line)), 1)
 
 
 # ---- saved choices ------------------------------------------------------------------------------------------------
@@ -232,10 +240,10 @@ def _saved_choices(home: Path | None) -> dict[str, object]:
 
 def save_choice(config: Config, home: Path | None, name: str, value: str) -> str:
     """Save a choice for later sessions, unless another source overrides it. Return the message for the user."""
-    now = config.values.get(name)
-    if now is not None and not now.chosen:
-        source = "the command line" if now.source == "option" else now.source
-        return f"{name} {value} (this session only: {source} sets {now.text})"
+    current = config.values.get(name)
+    if current is not None and not current.chosen:
+        source = "the command line" if current.source == "option" else current.source
+        return f"{name} {value} (this session only: {source} sets {current.text})"
     if home is None:
         return f"{name} {value} (this session only)"
     try:
@@ -245,9 +253,9 @@ def save_choice(config: Config, home: Path | None, name: str, value: str) -> str
     return f"{name} {value} (saved)"
 
 
-def save_history(home: Path | None, before: Sequence[str], lines: Sequence[str]) -> None:
-    """Save the command history if it differs from `before`. Write errors are ignored."""
-    if home is not None and tuple(lines) != tuple(before):
+def save_history(home: Path | None, saved_history: Sequence[str], lines: Sequence[str]) -> None:
+    """Save the command history if it differs from `saved_history`. Write errors are ignored."""
+    if home is not None and tuple(lines) != tuple(saved_history):
         with suppress(OSError):
             _save_choice(home, HISTORY_KEY, list(lines))
 

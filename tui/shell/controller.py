@@ -1,6 +1,7 @@
-"""`Controller`: the running part of a mode, and `Context`, through which it reaches the rest of the dashboard.
+"""`Controller`, which handles a mode's input and background work, and `Context`, its access to the dashboard.
 
-Every method of `Controller` has a default, so a mode overrides only what it needs.
+`tui.shell.mode` describes the parts of a mode. Every method of `Controller` has a default, so a mode overrides only
+what it needs.
 """
 
 from __future__ import annotations
@@ -24,7 +25,13 @@ _C = TypeVar("_C", bound="Controller")
 
 
 class Click(NamedTuple):
-    """A mouse click in a pane. `text` is the clicked row, `line` counts the frame, and `times` is the click count."""
+    """A mouse click in a pane.
+
+    Attributes:
+        text: The text of the clicked row.
+        line: The clicked line, counted from the pane's top border.
+        click_count: 1 for a single click, 2 for a double click.
+    """
 
     pane: str
     text: str
@@ -56,7 +63,7 @@ class QuitOption(NamedTuple):
 
 
 class QuitNotice(NamedTuple):
-    """A warning about work that quitting would stop. If any controller sets `sentence`, the user must confirm."""
+    """A warning about work that quitting would stop. If any controller sets `warning`, the user must confirm."""
 
     sentence: str = ""
     option: QuitOption | None = None
@@ -66,7 +73,7 @@ class Controller:
     """Handles a mode's keys and owns its background work. It changes state only through the store.
 
     Attributes:
-        prompts: The handlers of the prompts that the mode opens, by `Prompt.verb`.
+        prompts: The handlers of the prompts that the mode opens, by `Prompt.kind`.
     """
 
     def __init__(self, context: Context) -> None:
@@ -210,7 +217,7 @@ class Context:
             await controller.close()
 
     def terminal_title(self) -> str:
-        """Return the title of the terminal. An audience sees no details."""
+        """Return the title of the terminal. In presentation mode and in a demo, it is only the program name."""
         ui = self.store.ui
         if ui.presenting or self.modes.current(ui).for_audience:
             return APP_NAME

@@ -16,13 +16,16 @@ class PaneSize(Protocol):
 
 
 class Dashboard(Protocol):
-    """Implemented by the app, and by tests."""
+    """The services that the app provides to controllers. Tests substitute a fake."""
 
     def submit(self, text: str) -> None:
         """Send a command. Its response arrives later as an event."""
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        """Ask for confirmation of a command. The user must type `typed`, unless it is empty."""
+        """Show the warning `sentence` about the command `text`, and call `on_confirm` if the user confirms.
+
+        If `typed` is not empty, the user confirms by typing that word.
+        """
 
     def say(self, text: str, *, bad: bool = False) -> None:
         """Show a toast. `bad` marks it as an error."""
@@ -33,7 +36,10 @@ class Dashboard(Protocol):
         """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
 
     def open(self, what: str, *arguments: object) -> None:
-        """Open "help", "palette", "shell", "themes" or a mode's overlay, whose constructor receives `arguments`."""
+        """Open "help", "palette", "themes" or a mode's overlay, whose constructor receives `arguments`.
+
+        The name "shell" suspends the dashboard and returns to the user's shell.
+        """
 
     def set_interval(self, interval: float, callback: Callable[[], None], /) -> object:
         """Call `callback` every `interval` seconds."""

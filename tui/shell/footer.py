@@ -1,4 +1,4 @@
-"""The bottom rows of every screen: the key row, the recent keys in presentation mode, and prompts.
+"""The bottom rows of every screen: the key row (the list of available keys), the recently pressed keys, and prompts.
 
 Invariants:
 - A key that is temporarily disabled, such as a fault key while the keyboard is disarmed, is drawn grey. A key that the
@@ -21,7 +21,7 @@ from tui.widgets.drawing.spans import clip, width_of
 LAST_LABEL = "   last "
 
 # Labels are shortened until all keys up to this priority fit.
-MUST_FIT = 2
+MUST_FIT_PRIORITY = 2
 
 
 GROUP_SEPARATOR = "│ "  # between groups, where there is room for it
@@ -34,7 +34,7 @@ class _Key(NamedTuple):
         priority: Keys with a lower number are kept first when the row is too narrow.
         name: The name of the key's action.
         group: The index of the key's group in the row.
-        shown: The key as displayed, such as "p" or "← →".
+        key_label: The key as displayed, such as "p" or "← →".
         labels: The alternative labels, longest first.
         allowed: False if the key is temporarily disabled.
     """
@@ -42,13 +42,13 @@ class _Key(NamedTuple):
     priority: int
     name: str
     group: int
-    shown: str
+    key_label: str
     labels: tuple[str, ...]
     allowed: bool
 
     @property
     def text(self) -> str:
-        return f"{self.shown} {self.labels[0]}"
+        return f"{self.key_label} {self.labels[0]}"
 
 
 def key_rows(modes: ModeSet, ui: UiState, width: int) -> list[Row]:
@@ -67,12 +67,12 @@ def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, ra
     footer = mode.footer(ui)
     scopes = mode.scopes(ui)
     keys = []
-    for place, group in enumerate(footer.groups):
+    for position, group in enumerate(footer.groups):
         for name, priority in group.items():
             action = modes.by_name[name]
             if name not in footer.hidden and action.offered(ui, scopes):
                 labels = footer.labels.get(name) or (action.label,)
-                keys.append(_Key(priority, name, place, action.shown, labels, action.allowed(ui)))
+                keys.append(_Key(priority, name, position, action.shown, labels, action.allowed(ui)))
     return _fit_keys(tuple(keys), width, footer.always_separated)
 
 
@@ -80,30 +80,33 @@ def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, ra
 def _fit_keys(candidates: tuple[_Key, ...], width: int, always_separated: bool) -> tuple[Row, dict[str, range]]:
     """Keep the most important keys that fit. Return their row, and the columns of each action."""
     keys = list(candidates)
-    while any(len(key.labels) > 1 for key in keys) and _cells([k for k in keys if k.priority <= MUST_FIT], "") > width:
+    while (
+        any(len(key.labels) > 1 for key in keys)
+        and _row_width([k for k in keys if k.priority <= MUST_FIT_PRIORITY], "") > width
+    ):
         keys = [key._replace(labels=key.labels[1:] or key.labels) for key in keys]
-    has_room = _cells([key for key in keys if key.priority < LOWEST_PRIORITY], GROUP_SEPARATOR) <= width
+    has_room = _row_width([key for key in keys if key.priority < LOWEST_PRIORITY], GROUP_SEPARATOR) <= width
     separator = GROUP_SEPARATOR if always_separated or has_room else ""
     kept: list[_Key] = []
     for key in sorted(keys):
-        if _cells([*kept, key], separator) <= width:
+        if _row_width([*kept, key], separator) <= width:
             kept.append(key)
     kept.sort(key=keys.index)
     spans: list[Span] = [(" ", "")]
     columns = {}
-    for place, key in enumerate(kept):
-        if separator and place and key.group != kept[place - 1].group:
+    for position, key in enumerate(kept):
+        if separator and position and key.group != kept[position - 1].group:
             spans.append((separator, "frame"))
         start = width_of(spans)
         columns[key.name] = range(start, start + len(key.text))
         if key.allowed:
-            spans += [(key.shown, "key"), (f" {key.labels[0]}  ", "dim")]
+            spans += [(key.key_label, "key"), (f" {key.labels[0]}  ", "dim")]
         else:
             spans.append((f"{key.text}  ", "disabled"))
     return tuple(spans), columns
 
 
-def _cells(keys: Sequence[_Key], separator: str) -> int:
+def _row_width(keys: Sequence[_Key], separator: str) -> int:
     """Return the width of a row with these keys, without its trailing spaces."""
     if not keys:
         return 0
@@ -135,13 +138,17 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
     return [*rows, *_preview_rows(prompt.preview, width, height - 1)]
 
 
-def _around_caret(prompt: Prompt, room: int) -> tuple[str, str, str]:
-    """Return the text before, under and after the caret, scrolled so that the caret is within `room` cells."""
-    first = max(0, prompt.caret - max(1, room) + 1)
+def _around_caret(prompt: Prompt, max_width: int) -> tuple[str, str, str]:
+    """Return the text before, under and after the caret, scrolled so that the caret is within `max_width` cells."""
+    first = max(0, prompt.caret - max(1, max_width) + 1)
     before = prompt.value[first : prompt.caret]
     if first and before:
         before = "…" + before[1:]
-    return before, prompt.value[prompt.caret :][:1], prompt.value[prompt.caret + 1 :][: max(0, room - len(before) - 1)]
+    return (
+        before,
+        prompt.value[prompt.caret :][:1],
+        prompt.value[prompt.caret + 1 :][: max(0, max_width - len(before) - 1)],
+    )
 
 
 def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[Row]:

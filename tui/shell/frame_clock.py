@@ -13,16 +13,16 @@ from collections.abc import Callable
 from typing import Protocol
 
 FPS = 12.0
-# When only counters change. In a large cluster they always do, and faster than anyone can read.
-FPS_COUNTING = 6.0
+# The rate when only counters change. In a large cluster they always do, and faster than anyone can read.
+FPS_COUNTERS = 6.0
 FPS_UNFOCUSED = 5.0
 FPS_REDUCED = 4.0  # with motion = "reduced"
 # After a key press. Key presses are rare, and users notice their latency.
 FPS_INPUT = 60.0
 # Key presses at most this far apart are auto-repeat, which is painted at the normal rate.
-HELD_GAP_S = 0.06
+AUTO_REPEAT_GAP_S = 0.06
 # Process and fault events within this time of a key press count as its result.
-KEY_ANSWER_WINDOW_S = 1.0
+KEY_RESULT_WINDOW_S = 1.0
 
 
 class Cancellable(Protocol):
@@ -46,7 +46,7 @@ class FrameClock:
         self._period_s = 1.0 / fps
         self._last_s = self._last_key_s = float("-inf")
         self._due: Cancellable | None = None
-        self._due_counting = False  # whether the scheduled frame is only for counters
+        self._is_due_for_counters = False  # whether the scheduled frame is only for counters
         self.frames = 0
 
     @property
@@ -61,28 +61,31 @@ class FrameClock:
             self.request()
 
     def request(self, *, by_hand: bool = False, counting: bool = False) -> None:
-        """Schedule a frame. Set `by_hand` if a key press caused the change, and `counting` if only counters changed."""
+        """Schedule a frame.
+
+        Set `from_input` if a key press caused the change, and `counters_only` if only counters changed.
+        """
         if by_hand:
             before_s = self._last_key_s
             self._last_key_s = self._timers.time()
-            self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= HELD_GAP_S else FPS_INPUT))
-        elif self._due is None or (self._due_counting and not counting):
-            self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTING) if counting else self._period_s)
-            self._due_counting = counting
+            self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= AUTO_REPEAT_GAP_S else FPS_INPUT))
+        elif self._due is None or (self._is_due_for_counters and not counting):
+            self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTERS) if counting else self._period_s)
+            self._is_due_for_counters = counting
 
     def request_for_response(self, *, news: bool = False) -> None:
         """Schedule a frame for an event that a key may have caused.
 
-        It has the rate of a key press if a key was pressed recently or if `news` marks the event as urgent.
+        The frame is painted as quickly as after a key press if a key was pressed recently, or if `urgent` is set.
         """
-        if news or self._timers.time() - self._last_key_s <= KEY_ANSWER_WINDOW_S:
+        if news or self._timers.time() - self._last_key_s <= KEY_RESULT_WINDOW_S:
             self._schedule_frame(1.0 / FPS_INPUT)
         else:
             self.request()
 
     def _schedule_frame(self, period_s: float) -> None:
         self.stop()
-        self._due_counting = False
+        self._is_due_for_counters = False
         wait_s = max(0.0, self._last_s + period_s - self._timers.time())
         self._due = self._timers.call_later(wait_s, self._paint_frame)
 

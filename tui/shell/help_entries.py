@@ -11,11 +11,17 @@ from tui.shell.mode_set import ModeSet
 from tui.state import UiState
 
 COMMANDS = "Commands"
+# Appended to an action's help text, by its danger level.
 _WARNINGS = {"residue": " In-memory state is lost.", "data": " This can lose data."}
 
 
 class HelpEntry(NamedTuple):
-    """`action` is an action's name, or a colon and a verb. `keywords` are searched but not shown."""
+    """One entry of the help screen.
+
+    Attributes:
+        action: The name of an action, or a colon and a command's verb.
+        keywords: Words that the search matches, but that are not shown.
+    """
 
     action: str
     topic: str

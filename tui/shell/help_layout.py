@@ -18,7 +18,7 @@ KEY_CELLS = 7
 LABEL_CELLS = 18
 SYMBOL_CELLS = 6
 # From this width, the legend is shown beside the keys.
-TWO_COLUMNS_FROM = 105
+TWO_COLUMNS_MIN_WIDTH = 105
 LEGEND_CELLS = 42
 DIVIDER = " │ "
 _LINES_MAX = 20  # of one entry; none comes close
@@ -50,9 +50,9 @@ def _legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterato
     for section, symbols in legend.items():
         shown = [(symbol.plain if ui.ascii and symbol.plain else symbol.glyph, symbol) for symbol in symbols]
         found = [
-            (glyph, one)
-            for glyph, one in shown
-            if all(w in f"{glyph} {one.meaning} {section}".lower() for w in query.lower().split())
+            (glyph, symbol_entry)
+            for glyph, symbol_entry in shown
+            if all(w in f"{glyph} {symbol_entry.meaning} {section}".lower() for w in query.lower().split())
         ]
         if found:
             yield ((f"LEGEND: {section.upper()}", "heading"),)
@@ -70,12 +70,12 @@ def key_rows(
     column = _key_column(width)
     rows: list[Row] = []
     lines = range(0)
-    for place, entry in enumerate(entries):
+    for index, entry in enumerate(entries):
         first = len(rows)
-        if place == 0 or entry.topic != entries[place - 1].topic:
+        if index == 0 or entry.topic != entries[index - 1].topic:
             rows += [*([()] if rows else []), ((entry.topic.upper(), "heading"),)]
-        rows += _entry_rows(entry, column, is_selected=place == selected)
-        if place == selected:
+        rows += _entry_rows(entry, column, is_selected=index == selected)
+        if index == selected:
             lines = range(first, len(rows))
     symbols = list(_legend_rows(legend, ui, query, width)) if query else []
     if symbols and column == width:
@@ -101,7 +101,7 @@ def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width:
 
 
 def _key_column(width: int) -> int:
-    return width - LEGEND_CELLS - len(DIVIDER) if width >= TWO_COLUMNS_FROM else width
+    return width - LEGEND_CELLS - len(DIVIDER) if width >= TWO_COLUMNS_MIN_WIDTH else width
 
 
 def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:

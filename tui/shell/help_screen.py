@@ -33,7 +33,7 @@ class HelpScreen(Overlay):
         self._selected = 0
         self._shows_legend = False
         self._follows_selection = True
-        # Before an audience, the mode's keys close the help, which may have been opened by mistake; / starts a search.
+        # In a demo, the help may have been opened by mistake, so the mode's keys close it and / starts a search.
         self._is_searching = not modes.current(ui()).for_audience
 
     def _entries(self) -> list[HelpEntry]:

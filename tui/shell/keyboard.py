@@ -34,7 +34,7 @@ class Keyboard:
         if (prompt := self._store.ui.prompt) is not None:
             if key == "enter" or not prompt.is_line:  # an audience can read typed text in the prompt itself
                 self._store.act(r.KeyPressed(character or key))
-            self._answer(prompt, key, character)
+            self._handle_prompt_key(prompt, key, character)
             return True
         action = self._modes.for_key(key, self._store.ui)
         if action is None and self._context.current.dismiss_dialog():
@@ -67,7 +67,7 @@ class Keyboard:
         elif action:
             self.do(action)
 
-    def _answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def _handle_prompt_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "escape":
             self._store.act(r.PromptClosed())
             if prompt.verb == "/":
@@ -78,7 +78,7 @@ class Keyboard:
             owner = next(controller for controller in self._context.running if prompt.verb in controller.prompts)
             owner.prompts[prompt.verb](prompt, key, character)
 
-    def _back(self) -> None:
+    def _handle_escape(self) -> None:
         if self._store.ui.prompt is not None or not self._context.current.back():
             self._store.act(r.EscapePressed())
 
@@ -93,7 +93,7 @@ class Keyboard:
             "scroll-up": lambda: self.scroll(PAGE_LINES),
             "scroll-down": lambda: self.scroll(-PAGE_LINES),
             "newest": lambda: context.current.to_newest(),
-            "back": self._back,
+            "back": self._handle_escape,
             "zoom": lambda: self._store.act(r.FlagToggled("zoom")),
             "present": lambda: self._store.act(r.FlagToggled("presenting")),
             "palette": lambda: dashboard.open("palette"),

@@ -1,4 +1,6 @@
-"""The shell's own keys, and the scopes by which a mode enables them.
+"""The keys that all modes share, such as help and quit.
+
+Each key belongs to a *scope*. A mode enables the keys of a scope by returning its name from `Mode.scopes`.
 
 | Scope     | Keys                                                      |
 |-----------|-----------------------------------------------------------|
@@ -7,7 +9,7 @@
 | "rows"    | Up, down, page up and page down                           |
 | "panes"   | Next and previous pane, zoom, newest line and back        |
 | "present" | Presentation mode                                         |
-| "tabs"    | The keys of other modes that switch screens, and arming   |
+| "tabs"    | The keys that switch screens, and `!` (declared by modes) |
 """
 
 from __future__ import annotations

@@ -17,23 +17,23 @@ from tui.state import Prompt
 LINE_MAX = 500
 
 
-def _word_before(value: str, at: int) -> int:
-    return value[:at].rstrip().rfind(" ") + 1
+def _word_before(value: str, caret: int) -> int:
+    return value[:caret].rstrip().rfind(" ") + 1
 
 
-def _word_after(value: str, at: int) -> int:
-    found = re.search(r"\s\S", value[at:])
-    return at + found.end() - 1 if found is not None else len(value)
+def _word_after(value: str, caret: int) -> int:
+    found = re.search(r"\s\S", value[caret:])
+    return caret + found.end() - 1 if found is not None else len(value)
 
 
 # By key: a function from the line and the caret position to the new caret position.
 MOVES: dict[str, Callable[[str, int], int]] = {
-    "left": lambda value, at: at - 1,
-    "right": lambda value, at: at + 1,
-    "home": lambda value, at: 0,
-    "end": lambda value, at: len(value),
-    "ctrl+a": lambda value, at: 0,
-    "ctrl+e": lambda value, at: len(value),
+    "left": lambda value, caret: caret - 1,
+    "right": lambda value, caret: caret + 1,
+    "home": lambda value, caret: 0,
+    "end": lambda value, caret: len(value),
+    "ctrl+a": lambda value, caret: 0,
+    "ctrl+e": lambda value, caret: len(value),
     "ctrl+left": _word_before,
     "ctrl+right": _word_after,
 }
@@ -53,38 +53,39 @@ def prompt_after_key(
 ) -> Prompt:
     """Return the prompt after a key press. `key` is Textual's key name, and `character` is the typed or pasted text.
 
-    `offers` are the complete lines that tab can expand to. `past` is the history for up and down, oldest first.
+    `completions` are the complete lines that tab can expand to. `history` has the earlier lines for up and down,
+    oldest first.
     """
     value = prompt.value
-    at = prompt.caret
+    caret = prompt.caret
     if key == "tab":
-        return _completed(prompt, offers)
+        return _complete(prompt, offers)
     if key in ("up", "down"):
         return _line_from_history(prompt, past, 1 if key == "up" else -1)
     if key in MOVES:
-        return _with_value(prompt, value, MOVES[key](value, at))
+        return _with_value(prompt, value, MOVES[key](value, caret))
     if key in ERASES:
-        first, last = sorted((at, min(max(0, MOVES[ERASES[key]](value, at)), len(value))))
+        first, last = sorted((caret, min(max(0, MOVES[ERASES[key]](value, caret)), len(value))))
         return _with_value(prompt, value[:first] + value[last:], first)
     text = "".join(char for char in character if char.isprintable())
     if not text or len(value) + len(text) > LINE_MAX:
         return prompt
-    return _with_value(prompt, value[:at] + text + value[at:], at + len(text))
+    return _with_value(prompt, value[:caret] + text + value[caret:], caret + len(text))
 
 
-def _with_value(prompt: Prompt, value: str, at: int) -> Prompt:
-    return replace(prompt, value=value, at=min(max(0, at), len(value)))
+def _with_value(prompt: Prompt, value: str, caret: int) -> Prompt:
+    return replace(prompt, value=value, at=min(max(0, caret), len(value)))
 
 
-def _completed(prompt: Prompt, offers: Sequence[str]) -> Prompt:
+def _complete(prompt: Prompt, offers: Sequence[str]) -> Prompt:
     """Expand the line to the only completion, or to the common prefix of several."""
     if not offers:
         return prompt
-    value = f"{offers[0]} " if len(offers) == 1 else max(_common_start(offers), prompt.value, key=len)
+    value = f"{offers[0]} " if len(offers) == 1 else max(_common_prefix(offers), prompt.value, key=len)
     return _with_value(prompt, value, len(value))
 
 
-def _common_start(lines: Sequence[str]) -> str:
+def _common_prefix(lines: Sequence[str]) -> str:
     first = min(lines)
     last = max(lines)
     same = next((i for i, (a, b) in enumerate(zip(first, last, strict=False)) if a != b), min(len(first), len(last)))

@@ -73,8 +73,9 @@ class Mode(Generic[ControllerT_co]):
         screens: The "module:Class" path of each `ModeScreen`, by screen name.
         overlays: The "module:Class" path of each `Overlay`, by the name given to `Dashboard.open`.
         panes: The module of each pane, by pane name. It defines a pure `rows(view, ui, width, height)`.
-        curves: Panes that move with time alone. With reduced motion, they change once a second.
-        matrices: Panes with a cell for each pair of nodes. In a large cluster, they change twice a second.
+        animated_panes: Panes that change as time passes, such as charts. With reduced motion, they change once a
+            second.
+        matrix_panes: Panes with a cell for each pair of nodes. In a large cluster, they change twice a second.
         stylesheet: A Textual CSS file with the layout of the screens.
         actions: The mode's keys. The shell passes them to its `Controller.do`, whichever mode is current.
         topics: Help headings by `Action.group`, in display order.

@@ -12,6 +12,7 @@ from tui.shell.action import TAB_GROUP, Action
 from tui.shell.mode import Mode
 from tui.state import Row, Tab, UiState
 
+# A pane's `rows(view, ui, width, height)` function.
 Selector = Callable[[Any, UiState, int, int], list[Row]]
 _T = TypeVar("_T")
 
@@ -20,7 +21,8 @@ class ModeSet:
     """An immutable collection of modes.
 
     A mode replaces an earlier one of the same name. If two active actions share a key, the one declared later wins,
-    and every mode wins over the shell. Raises `ValueError` if two modes declare the same name for something.
+    and every mode wins over the shell. Raises `ValueError` if two actions, screens, overlays or panes have the same
+    name.
 
     Attributes:
         modes: In the order of registration. The first is the home mode, whose controller always runs.
@@ -52,7 +54,7 @@ class ModeSet:
         self.tabs = tuple(self._build_tab(action) for action in self.actions if action.group == TAB_GROUP)
 
     def _build_tab(self, action: Action) -> Tab:
-        """Build the tab of a screen. It also stands for its mode's screens that have no tab of their own."""
+        """Build the tab of a screen. The tab is also highlighted for those of the mode's screens that have no tab."""
         mode = self._action_owners[action.name]
         with_tab = {other.name for other in mode.actions if other.group == TAB_GROUP}
         return Tab(action.shown, action.label.lower(), (action.name, *(s for s in mode.screens if s not in with_tab)))

@@ -1,8 +1,11 @@
-"""Limits how often a pane's content changes: matrices in large clusters, and all panes with reduced motion.
+"""Limits how often a pane's content changes.
+
+By default, only the node-by-node matrices of large clusters are throttled. With the setting `motion = "reduced"`, all
+panes are.
 
 Invariants:
 - With reduced motion, a cell changes at most four times a second, which is two flashes (WCAG 2.3.1 allows three).
-- A throttled update is delayed, never dropped. `Motion.behind` signals that another frame is needed.
+- A throttled update is delayed, never dropped. `Motion.has_delayed_update` signals that another frame is needed.
 - Changes to the set of nodes and to the frozen or closed state are shown immediately, because keys depend on them.
 """
 
@@ -16,7 +19,7 @@ from tui.shell.mode_set import ModeSet
 
 METRICS_PERIOD_S = 0.25
 CHARTS_PERIOD_S = 1.0
-SLACK_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
+TIMER_TOLERANCE_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_PERIOD_S = 0.5
 MANY_NODES = 20
@@ -28,7 +31,7 @@ class Motion:
     def __init__(self, now: Callable[[], float], modes: ModeSet) -> None:
         self._modes = modes
         self._now = now
-        self._shown: dict[tuple[float, type], tuple[float, View]] = {}
+        self._last_shown: dict[tuple[float, type], tuple[float, View]] = {}
         self.behind = False
 
     def shown(self, pane: str, view: View) -> View:
@@ -36,12 +39,12 @@ class Motion:
         period_s = self.period_s(pane, view)
         if not period_s:
             return view
-        since_s, last = self._shown.get((period_s, type(view)), (float("-inf"), None))
+        since_s, last = self._last_shown.get((period_s, type(view)), (float("-inf"), None))
         if last is view:
             return view
         now_s = self._now()
-        if last is None or now_s - since_s >= period_s - SLACK_S or self.differ(last, view):
-            self._shown[period_s, type(view)] = now_s, view
+        if last is None or now_s - since_s >= period_s - TIMER_TOLERANCE_S or self.differ(last, view):
+            self._last_shown[period_s, type(view)] = now_s, view
             return view
         self.behind = True
         return last
@@ -54,7 +57,7 @@ class Motion:
     def differ(self, last: View, view: View) -> bool:
         """Return whether the views differ in a way that must be shown immediately, such as a new log line."""
         log_changed = isinstance(last, ClusterView) and isinstance(view, ClusterView) and last.log is not view.log
-        return log_changed or _parts_shown_at_once(last) != _parts_shown_at_once(view)
+        return log_changed or _urgent_parts(last) != _urgent_parts(view)
 
 
 class ReducedMotion(Motion):
@@ -64,10 +67,10 @@ class ReducedMotion(Motion):
         return CHARTS_PERIOD_S if pane in self._modes.curves else METRICS_PERIOD_S
 
     def differ(self, last: View, view: View) -> bool:
-        return _parts_shown_at_once(last) != _parts_shown_at_once(view)
+        return _urgent_parts(last) != _urgent_parts(view)
 
 
-def _parts_shown_at_once(view: View) -> tuple[object, ...]:
+def _urgent_parts(view: View) -> tuple[object, ...]:
     """Return the parts of a view that are never throttled."""
     if isinstance(view, ClusterView):
         return tuple(view.nodes), view.frozen, view.closed

@@ -43,7 +43,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     LETS_KEYS_THROUGH = False
 
     class Turned(Message):
-        """The overlay needs repainting. A nonzero `by` asks for the item that many places further."""
+        """The overlay needs repainting. A nonzero `by` requests another item: 1 the next, -1 the previous."""
 
         def __init__(self, by: int = 0) -> None:
             super().__init__()
@@ -61,8 +61,8 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self._sheet = sheet
         self._painter = painter
         self._top = 0
-        self._whole: str | None = None  # the full text; None until the first frame
-        self._is_copy_wanted = False
+        self._full_text: str | None = None  # the full text; None until the first frame
+        self._is_copy_pending = False
 
     def compose(self) -> ComposeResult:
         yield RowPane("overlay", self._sheet, framed=True)
@@ -77,6 +77,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         raise NotImplementedError
 
     def head(self, ui: UiState) -> Row:
+        """Return the heading for the top border."""
         return ((self.TITLE_TEXT, "title"),)
 
     def foot(self, below: int) -> Row:
@@ -95,8 +96,8 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         rows = self.text(view, replace(ui, scroll=0) if ui.scroll else ui, pane.cells - 2)
         while rows and not "".join(text for text, _ in rows[-1]).strip():
             rows.pop()
-        self._whole = text_of(rows)
-        if self._is_copy_wanted:
+        self._full_text = text_of(rows)
+        if self._is_copy_pending:
             self._copy()
         self._top = min(self._top, max(0, len(rows) - pane.lines_free))
         foot = self.foot(len(rows) - self._top - pane.lines_free)
@@ -104,13 +105,13 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         return pane.show([((" ", ""), *row) for row in shown], self.head(ui), foot, lit=True)
 
     def _copy(self) -> None:
-        self._is_copy_wanted = self._whole is None
-        if self._whole is not None:
-            self.post_message(self.Copied(self._whole))
+        self._is_copy_pending = self._full_text is None
+        if self._full_text is not None:
+            self.post_message(self.Copied(self._full_text))
 
     def on_key(self, event: events.Key) -> None:
         # Textual calls the `on_key` of every class in the MRO, so an override would close the overlay twice.
-        # Subclasses override `closes` and `turns` instead.
+        # Subclasses override `closing_keys` and `item_keys` instead.
         if event.key in ("escape", "q", *self.closes()):
             event.stop()
             self.dismiss()

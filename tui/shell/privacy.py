@@ -16,13 +16,13 @@ def redact_view(view: ClusterView) -> ClusterView:
     return replace(
         view,
         nodes={name: replace(node, pid=0) for name, node in view.nodes.items()},
-        faults={number: replace(held, fault=replace(held.fault, by="")) for number, held in view.faults.items()},
+        faults={number: replace(active, fault=replace(active.fault, by="")) for number, active in view.faults.items()},
         past_faults=tuple(replace(past, fault=replace(past.fault, by="")) for past in view.past_faults),
-        log=tuple(map(_public_line, view.log)),
+        log=tuple(map(_redact_line, view.log)),
     )
 
 
-def _public_line(line: LogLine) -> LogLine:
+def _redact_line(line: LogLine) -> LogLine:
     return replace(line, text=line.public_text or line.text, pid=0) if line.public_text or line.pid else line
 
 

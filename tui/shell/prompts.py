@@ -27,8 +27,8 @@ SHELL_COMMANDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit
 class CommandLine:
     """A command prompt with completion, a live preview and history.
 
-    `offers(text)` returns the complete lines that start with `text`, `explained(text)` returns the preview, and
-    `give(line)` runs the command.
+    `complete(text)` returns the complete lines that start with `text`, `preview(text)` returns the preview, and
+    `run_command(line)` runs the command.
     """
 
     def __init__(
@@ -46,9 +46,9 @@ class CommandLine:
         self._dashboard = dashboard
         self._verb = verb
         self._label = label
-        self._offers = offers
-        self._explained = explained
-        self._give = give
+        self._complete = offers
+        self._preview = explained
+        self._run_command = give
 
     def open(self, text: str = "") -> None:
         self._show(Prompt(self._verb, "", text))
@@ -59,14 +59,14 @@ class CommandLine:
             self._store.act(r.PromptClosed())
             self._execute_line(prompt.value.strip())
             return
-        own = [word for word in SHELL_COMMANDS if prompt.value and word.startswith(prompt.value)]
-        offers = (*self._offers(prompt.value), *own) if key == "tab" else ()
+        shell_commands = [word for word in SHELL_COMMANDS if prompt.value and word.startswith(prompt.value)]
+        offers = (*self._complete(prompt.value), *shell_commands) if key == "tab" else ()
         self._store.act(r.PromptKeyTyped(key, character, offers, self._store.ui.past))
         if (typed := self._store.ui.prompt) is not None:
             self._show(typed)
 
     def _show(self, prompt: Prompt) -> None:
-        self._store.act(r.PromptOpened(replace(prompt, label=self._label(), preview=self._explained(prompt.value))))
+        self._store.act(r.PromptOpened(replace(prompt, label=self._label(), preview=self._preview(prompt.value))))
 
     def _execute_line(self, line: str) -> None:
         """Run a shell command such as `quit` or `help`, or pass the line to the mode."""
@@ -80,20 +80,20 @@ class CommandLine:
             self._dashboard.copy(line.removeprefix("copy").strip() or "row")
         elif line:
             self._store.act(r.CommandEntered(line))
-            self._give(line)
+            self._run_command(line)
 
 
 class PausePrompt:
-    """Prompts for the duration of a pause, and passes the resulting command to `ask`."""
+    """Prompts for the duration of a pause, and passes the resulting command to `submit`."""
 
     def __init__(self, store: Store, verb: str, ask: Callable[[str], None]) -> None:
         self._store = store
         self._verb = verb
-        self._ask = ask
+        self._submit = ask
 
-    def open(self, whom: str) -> None:
-        label = f"pause {whom.replace(',', ' ')} for how long?  1–9 seconds · enter {PAUSE_S_DEFAULT} s · esc cancel"
-        self._store.act(r.PromptOpened(Prompt(self._verb, label, whom)))
+    def open(self, targets: str) -> None:
+        label = f"pause {targets.replace(',', ' ')} for how long?  1–9 seconds · enter {PAUSE_S_DEFAULT} s · esc cancel"
+        self._store.act(r.PromptOpened(Prompt(self._verb, label, targets)))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Accept a digit as seconds, or enter for the default. Ignore other keys."""
@@ -102,7 +102,7 @@ class PausePrompt:
             seconds = PAUSE_S_DEFAULT
         if seconds:
             self._store.act(r.PromptClosed())
-            self._ask(f"pause {prompt.value} {seconds}s")
+            self._submit(f"pause {prompt.value} {seconds}s")
 
 
 class FilterLine:

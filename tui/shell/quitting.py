@@ -31,19 +31,19 @@ class QuitHandler:
         self._dashboard = dashboard
         self._may_exit: Callable[[], bool] | None = None
         self._options: list[QuitOption] = []
-        self._asking = False
+        self._is_dialog_open = False
         self._at_once = at_once
 
     def begin(self) -> None:
         """Quit or open the dialog. A second call while the dialog is open or opening counts as confirmation."""
         self._may_exit = None
-        at_once = self._at_once or self._asking or self._dashboard.lost
+        at_once = self._at_once or self._is_dialog_open or self._dashboard.lost
         notices = [] if at_once else [controller.quit_notice() for controller in self._dashboard.context.running]
         if sentences := [notice.sentence for notice in notices if notice.sentence]:
             self._options = [notice.option for notice in notices if notice.option is not None]
-            asked = LeaveScreen(sentences, self._options)
-            self._asking = True
-            self._dashboard.push_screen(asked, self._answered)
+            dialog = LeaveScreen(sentences, self._options)
+            self._is_dialog_open = True
+            self._dashboard.push_screen(dialog, self._handle_choice)
         else:
             self._dashboard.exit()
 
@@ -52,12 +52,12 @@ class QuitHandler:
         if self._may_exit is not None and self._may_exit():
             self._dashboard.exit()
 
-    def _answered(self, answer: str | None) -> None:
-        self._asking = False
-        if answer == "leave":
+    def _handle_choice(self, choice: str | None) -> None:
+        self._is_dialog_open = False
+        if choice == "leave":
             self._dashboard.exit()
         for option in self._options:
-            if option.name == answer:
+            if option.name == choice:
                 self._may_exit = option.is_done
                 option.begin()
         self.poll()

@@ -19,14 +19,14 @@ SCROLL_MAX = 1_000_000
 
 
 class ScreenChosen(msgspec.Struct, frozen=True):
-    """Switches to `screen`. If that is already shown, focuses the next of its `panes`."""
+    """Switches to `screen`. If that is already shown, focuses its next pane. `pane_count` is its number of panes."""
 
     screen: str
     panes: int
 
 
 class PaneChosen(msgspec.Struct, frozen=True):
-    """Moves the focus forward by `by` of `panes` panes, or to pane `to` (from 1) if that is nonzero."""
+    """Moves the focus forward by `by` panes, wrapping at `pane_count`. A nonzero `to` selects that pane instead."""
 
     panes: int
     by: int = 0
@@ -92,7 +92,7 @@ class ModeChange(msgspec.Struct, frozen=True):
 
 
 class StateChanged(ModeChange, frozen=True):
-    """Replaces a mode's record."""
+    """Replaces a mode's `ModeState` record."""
 
     record: ModeState
 

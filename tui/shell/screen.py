@@ -1,7 +1,7 @@
 """`ModeScreen`, the base class of every screen.
 
-From top to bottom, a screen has a title bar, a summary bar ("pulse"), its panes, the narration, a status row and the
-key row.
+From top to bottom, a screen has a title bar, a summary bar (the "pulse" widget), its panes, the narration (sentences
+that explain the current state), a status row and the key row. Everything except the panes is called a *bar*.
 
 Invariants:
 - The bars have the same arrangement on every screen and at every size. Only the panes differ.
@@ -44,7 +44,7 @@ class ModeScreen(CompleteFrames):
     """A screen of a mode. Subclasses declare `PANES` and arrange them in `body`."""
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
-    # The names in `Mode.panes` of the selectors that fill the bars.
+    # The functions that fill the title bar, the summary bar and the narration, by their names in `Mode.panes`.
     TITLE = ""
     PULSE = ""
     NARRATOR = ""
@@ -66,7 +66,7 @@ class ModeScreen(CompleteFrames):
         self._sheet = sheet
         self._painter = painter
         self._layout_key: tuple[object, ...] = ()
-        self.single = False
+        self.single = False  # whether one pane is shown at a time
         self.replay = False
 
     # ---- widgets ----------------------------------------------------------------------------------------------------
@@ -80,7 +80,7 @@ class ModeScreen(CompleteFrames):
         yield self._pane("narrator")
         yield self._pane("status")
         yield self._pane("keys")
-        yield self._pane("card")
+        yield self._pane("card")  # the "terminal too small" notice
 
     def body(self) -> ComposeResult:
         """Yield the panes in their containers."""
@@ -110,9 +110,9 @@ class ModeScreen(CompleteFrames):
         """Set the CSS classes for the current size and focus. Do nothing if the layout is unchanged."""
         width, height = self.size
         panes = self.shown_panes()
-        chosen = panes[(ui.pane - 1) % len(panes)].name
+        focused = panes[(ui.pane - 1) % len(panes)].name
         single = ui.zoom or ui.presenting or width < MULTI_PANE_SIZE[0] or height < MULTI_PANE_SIZE[1]
-        key = (width, height, single, ui.zoom, ui.presenting, chosen if single else "", nodes, ui.mode)
+        key = (width, height, single, ui.zoom, ui.presenting, focused if single else "", nodes, ui.mode)
         if key == self._layout_key:
             return
         self._layout_key = key
@@ -127,7 +127,7 @@ class ModeScreen(CompleteFrames):
         for pane in self.query(RowPane):
             pane.plain = ui.ascii
         alone = ui.zoom or ui.presenting or not single
-        shown = {chosen} if alone else {chosen, *self.companions(chosen, nodes)}
+        shown = {focused} if alone else {focused, *self.companions(focused, nodes)}
         for pane in self.query(".framed").results(RowPane):
             pane.set_class(pane.pane in shown, "-chosen", update=False)
         for box in self.query("#body Horizontal, #body Vertical"):
@@ -135,7 +135,7 @@ class ModeScreen(CompleteFrames):
         self.fit_panes(nodes, stacked=len(shown) > 1)
         self.lay_out_now()
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
+    def companions(self, focused: str, nodes: int) -> tuple[str, ...]:
         """Return the panes that fill the space left by the focused pane in the single-pane layout."""
         return ()
 
@@ -153,14 +153,14 @@ class ModeScreen(CompleteFrames):
             return self._bar("card").show(_too_small_rows(*self.size))
         changed = self._frame_rows(view, ui, position)
         panes = self.shown_panes()
-        for place, pane in enumerate(panes):
+        for index, pane in enumerate(panes):
             widget = self._bar(pane.name)
             if not widget.display or not widget.size.width:
                 continue
-            lit = (ui.pane - 1) % len(panes) == place
+            lit = (ui.pane - 1) % len(panes) == index
             head: Row = ((pane.title, "title" if lit else "heading"),)
             if self.single and len(panes) > 1:
-                head += ((f" {place + 1}/{len(panes)}", "dim"),)
+                head += ((f" {index + 1}/{len(panes)}", "dim"),)
             head += self.title_suffix(pane.name, view, widget.cells - HEAD_EDGES - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.cells, widget.lines_free)
             changed += widget.show(rows, head, self._frame_footer(ui, len(panes)), lit)
@@ -243,5 +243,5 @@ def _too_small_rows(width: int, height: int) -> list[Row]:
     )
     above = max(0, (height - len(lines)) // 2)
     styles = ("title", "text", "warn", "dim")
-    written: list[Row] = [((line[:width].center(width), style),) for line, style in zip(lines, styles, strict=True)]
-    return [*([()] * above), *written][: max(1, height)]
+    rows: list[Row] = [((line[:width].center(width), style),) for line, style in zip(lines, styles, strict=True)]
+    return [*([()] * above), *rows][: max(1, height)]

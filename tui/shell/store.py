@@ -1,7 +1,10 @@
 """The dashboard's store: the cluster view, the modes' views, the UI state, and their listeners.
 
+A *view* is an immutable snapshot of the data that screens show. A *reconciler* is a function that corrects the UI state
+after a change, for example when the selected node no longer exists.
+
 Invariants:
-- `view` changes only by folding events or by seeking in a recording. A mode's view changes only through `publish`.
+- `view` changes only by applying events or by seeking in a recording. A mode's view changes only through `publish`.
 - Reconcilers run after every action and every change of a view, so that painting never has to repair a selection.
 - Listeners are called once per change and read what they need.
 - A command response belongs to the client and request that sent it. Other clients' commands appear only in the view.
@@ -36,8 +39,10 @@ class CommandResponse(msgspec.Struct, frozen=True):
     """The response to a command that this client sent.
 
     Attributes:
+        command: The command as it was sent.
+        message: The text of the response.
         undoable: Whether the command started a fault that the undo key can end.
-        asked: Whether the response is worth showing even on success, as for a read.
+        informative: Whether the response is worth showing even on success, as for a read.
     """
 
     text: str
@@ -53,7 +58,7 @@ class CommandResponse(msgspec.Struct, frozen=True):
 
 
 class Store:
-    """Holds the dashboard's state and notifies listeners of every change. `seat` is this client's name."""
+    """Holds the dashboard's state and notifies listeners of every change."""
 
     def __init__(self, view: ClusterView, ui: UiState, seat: str = "") -> None:
         self.view = view
@@ -61,7 +66,7 @@ class Store:
         self.seat = seat
         self.counting = False  # whether the last change affected only counters
         self._mode_views: dict[type[ModeView], ModeView] = {}
-        self._unanswered_commands: dict[int, str] = {}
+        self._pending_commands: dict[int, str] = {}
         self._reconcilers: list[Reconciler] = []
         self._listeners: list[Callable[[], None]] = []
         self._event_listeners: list[Callable[[tuple[Event, ...]], None]] = []
@@ -92,20 +97,20 @@ class Store:
             self._notify_listeners()
 
     def feed(self, batch: tuple[Event, ...]) -> list[CommandResponse]:
-        """Fold a batch of events into the view. Return the responses in it to this client's commands."""
+        """Apply a batch of events to the view. Return the responses in it to this client's commands."""
         self.view = fold_all(self.view, batch)
         for listener in self._event_listeners:
             listener(batch)
-        answers = [
-            self._answer_to_command(event)
+        responses = [
+            self._build_response(event)
             for event in batch
             if isinstance(event, CommandDone) and self._is_own_command(event)
         ]
-        for answer in answers:
+        for answer in responses:
             self.ui = replace(self.ui, last=StatusText(answer.line, failed=not answer.ok))
         self.ui = self._reconcile(self.ui)
         self._notify_listeners(counting=all(isinstance(event, COUNTERS) for event in batch))
-        return answers
+        return responses
 
     def jump(self, view: ClusterView) -> None:
         """Replace the view after a seek or a resync, and follow the log again."""
@@ -130,15 +135,15 @@ class Store:
     def track_command(self, request: int, text: str) -> None:
         """Record a sent command, so that its response can be matched by `request`."""
         self.note(newcomer=False)
-        self._unanswered_commands[request] = text
-        while len(self._unanswered_commands) > UNANSWERED_COMMANDS_MAX:
-            del self._unanswered_commands[next(iter(self._unanswered_commands))]
+        self._pending_commands[request] = text
+        while len(self._pending_commands) > UNANSWERED_COMMANDS_MAX:
+            del self._pending_commands[next(iter(self._pending_commands))]
 
     def _is_own_command(self, event: CommandDone) -> bool:
-        return event.request in self._unanswered_commands and (not self.seat or event.seat == self.seat)
+        return event.request in self._pending_commands and (not self.seat or event.seat == self.seat)
 
-    def _answer_to_command(self, event: CommandDone) -> CommandResponse:
-        text = self._unanswered_commands.pop(event.request)
+    def _build_response(self, event: CommandDone) -> CommandResponse:
+        text = self._pending_commands.pop(event.request)
         verb = verb_at(text)
         undoable = verb is not None and verb.lasts and event.ok
         asked = verb is not None and (verb.group == "data" or verb.verb in ("restart", "keep", "every", "expect"))

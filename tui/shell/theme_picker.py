@@ -13,19 +13,22 @@ from textual.widgets.option_list import Option
 
 
 class ThemesScreen(ModalScreen[str]):
-    """Dismissed with the selected theme, or with "" after restoring the previous one. `apply` activates a theme."""
+    """The picker. `apply` activates a theme.
+
+    It is dismissed with the selected theme, or with "" after it has restored the previous one.
+    """
 
     AUTO_FOCUS = "OptionList"
 
-    def __init__(self, names: Sequence[str], now: str, apply: Callable[[str], None]) -> None:
+    def __init__(self, names: Sequence[str], current: str, apply: Callable[[str], None]) -> None:
         super().__init__()
         self._names = names
-        self._former = self._under_cursor = now
+        self._previous = self._under_cursor = current
         self._apply = apply
 
     def compose(self) -> ComposeResult:
         listed = OptionList(*(Option(name, id=name) for name in self._names), markup=False)
-        listed.highlighted = self._names.index(self._former) if self._former in self._names else 0
+        listed.highlighted = self._names.index(self._previous) if self._previous in self._names else 0
         with Vertical(id="themes"):
             yield Static("enter apply  esc cancel", markup=False)
             yield listed
@@ -54,5 +57,5 @@ class ThemesScreen(ModalScreen[str]):
             listed.action_cursor_down() if event.key == "j" else listed.action_cursor_up()
         elif event.key == "escape" or event.is_printable:  # any other key suggests the picker was opened by mistake
             event.stop()
-            self._choose(self._former)
+            self._choose(self._previous)
             self.dismiss("")

@@ -39,34 +39,34 @@ class ThemeManager:
     `wanted` is a theme name, "auto", or "" for the default theme. An unknown name raises `UsageError`.
     """
 
-    def __init__(self, dashboard: Dashboard, wanted: str, config: Config, kept: Path | None) -> None:
+    def __init__(self, dashboard: Dashboard, wanted: str, config: Config, state_dir: Path | None) -> None:
         self._dashboard = dashboard
         self._config = config
-        self._kept = kept
+        self._state_dir = state_dir
         self._theme_for_background = FAULTLINE.name
         for own in THEMES:
             dashboard.register_theme(own)
-        self._wanted = theme_named(wanted or FAULTLINE.name, {*dashboard.available_themes, AUTO})
-        self._apply_theme(self._wanted)
+        self._selected = theme_named(wanted or FAULTLINE.name, {*dashboard.available_themes, AUTO})
+        self._apply_theme(self._selected)
         dashboard.stylesheet = CachedStylesheet(dashboard.get_css_variables())
 
     def set_background(self, light: bool) -> None:
         """Record whether the terminal's background is light, and update the "auto" theme."""
         self._theme_for_background = PAPER.name if light else FAULTLINE.name
-        if self._wanted == AUTO:
+        if self._selected == AUTO:
             self._apply_theme(AUTO)
 
     def open_picker(self) -> None:
         """Open the theme picker."""
         self._dashboard.push_screen(
-            ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._wanted, self._apply_theme),
-            self._keep_theme,
+            ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._selected, self._apply_theme),
+            self._save_theme,
         )
 
     def _apply_theme(self, name: str) -> None:
         self._dashboard.theme = self._theme_for_background if name == AUTO else name
 
-    def _keep_theme(self, name: str | None) -> None:
+    def _save_theme(self, name: str | None) -> None:
         if name:
-            self._wanted = name
-            self._dashboard.say(save_choice(self._config, self._kept, "theme", name))
+            self._selected = name
+            self._dashboard.say(save_choice(self._config, self._state_dir, "theme", name))

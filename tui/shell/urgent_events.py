@@ -1,4 +1,7 @@
-"""Classifies events for the frame clock: those that a user is waiting for, and routine counter updates."""
+"""Classifies cluster events by how soon the dashboard must repaint after them (see `tui.shell.frame_clock`).
+
+The result of a key press and a new leader are painted at once. Routine counter updates are painted at a lower rate.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ from cluster.telemetry.events import (
 
 # The supervisor's events that result directly from a key press.
 KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
-# Events that a healthy cluster emits constantly. Role changes, convictions and violations have their own events.
+# Events that a healthy cluster emits constantly. Role changes, suspicions and violations have their own events.
 COUNTERS = (NodeState, AppliedMark, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
 
 

@@ -15,10 +15,10 @@ from textual.message import Message
 from tui.widgets.themes import contrast
 
 BACKGROUND_QUERY = "\x1b]11;?\x1b\\"  # xterm's OSC 11
-_ANSWER = re.compile(
+_REPLY = re.compile(
     r"\x1b\]11;(?:rgba?:([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4}))?[^\x07\x1b]{0,30}(?:\x07|\x1b\\)"
 )
-_ANSWER_BEGINNING = re.compile(r"\x1b\](?:1(?:1(?:;[^\x07\x1b]{0,50}\x1b?)?)?)?\Z")
+_PARTIAL_REPLY = re.compile(r"\x1b\](?:1(?:1(?:;[^\x07\x1b]{0,50}\x1b?)?)?)?\Z")
 
 
 class BackgroundReplyParser(XTermParser):
@@ -27,20 +27,20 @@ class BackgroundReplyParser(XTermParser):
     def __init__(self, on_reply: Callable[[bool], object], debug: bool = False) -> None:
         super().__init__(debug)
         self._on_reply = on_reply
-        self._unfinished_answer = ""
+        self._partial_reply = ""
 
     def feed(self, data: str) -> Iterable[Message]:
         if not data:  # end of input
             return super().feed(data)
-        data = self._unfinished_answer + data
-        self._unfinished_answer = ""
-        for answer in _ANSWER.finditer(data):
-            if answer[1]:
-                self._on_reply(is_light(*answer.groups()))
-        data = _ANSWER.sub("", data)
-        if begun := _ANSWER_BEGINNING.search(data):
-            data = data[: begun.start()]
-            self._unfinished_answer = begun[0]
+        data = self._partial_reply + data
+        self._partial_reply = ""
+        for reply in _REPLY.finditer(data):
+            if reply[1]:
+                self._on_reply(is_light(*reply.groups()))
+        data = _REPLY.sub("", data)
+        if partial := _PARTIAL_REPLY.search(data):
+            data = data[: partial.start()]
+            self._partial_reply = partial[0]
         return super().feed(data) if data else ()
 
 

@@ -34,13 +34,15 @@ def changed_lines(
     """
     by_pane: dict[RowPane, list[int]] = {}
     for region in changed:
-        uppermost = next((widget for widget, (place, _) in visible.items() if place.overlaps(region)), None)
-        if not isinstance(uppermost, RowPane):
+        topmost = next(
+            (widget for widget, (widget_region, _) in visible.items() if widget_region.overlaps(region)), None
+        )
+        if not isinstance(topmost, RowPane):
             return None
-        place = visible[uppermost][0]
-        if not place.contains_region(region) or region.width != place.width:
+        widget_region = visible[topmost][0]
+        if not widget_region.contains_region(region) or region.width != widget_region.width:
             return None
-        by_pane.setdefault(uppermost, []).extend(region.line_range)
+        by_pane.setdefault(topmost, []).extend(region.line_range)
     lines: list[tuple[int, int, str]] = []
     for pane, on_screen in by_pane.items():
         left, top = visible[pane][0].offset

@@ -20,7 +20,7 @@ from tui.widgets.drawing.spans import count
 # xterm's size limit for one OSC 52 sequence, which other terminals have adopted.
 CLIPBOARD_BYTES_MAX = 74_994
 FILE_NAME = "copied.txt"
-COMMAND_WITHIN_S = 3.0
+COMMAND_TIMEOUT_S = 3.0
 
 
 class Dashboard(Protocol):
@@ -36,7 +36,7 @@ class Clipboard:
 
     def __init__(self, dashboard: Dashboard, home: Path | None, command: str | None = None) -> None:
         self._dashboard = dashboard
-        self._home = home
+        self._state_dir = home
         self._command = command
 
     def copy(self, text: str) -> None:
@@ -49,19 +49,21 @@ class Clipboard:
             self._dashboard.begin(self._send_to_clipboard_command(self._command, text), "copy")
             return
         fits = len(base64.b64encode(text.encode(errors="replace"))) <= CLIPBOARD_BYTES_MAX
-        kept = self._save_copy(text)
-        saved = f"; saved to {kept}" if kept else ""
+        saved_path = self._save_copy(text)
+        saved = f"; saved to {saved_path}" if saved_path else ""
         if fits:
             self._dashboard.copy_to_clipboard(text)
             # OSC 52 has no reply, and some terminals ignore it.
             self._dashboard.say(f"sent {describe_length(text)} to the terminal's clipboard (unconfirmed){saved}")
         else:
-            self._dashboard.say(f"too large for the terminal's clipboard: {describe_length(text)}{saved}", bad=not kept)
+            self._dashboard.say(
+                f"too large for the terminal's clipboard: {describe_length(text)}{saved}", bad=not saved_path
+            )
 
     async def _send_to_clipboard_command(self, command: str, text: str) -> None:
         """Pipe the text to the user's clipboard command. Raise `EnvironmentFailed` if the command fails."""
-        kept = self._save_copy(text)
-        saved = f"; saved to {kept}" if kept else ""
+        saved_path = self._save_copy(text)
+        saved = f"; saved to {saved_path}" if saved_path else ""
         try:
             failure = await _clipboard_command_error(shlex.split(command), text)
         except (OSError, ValueError) as error:
@@ -72,9 +74,9 @@ class Clipboard:
 
     def _save_copy(self, text: str) -> str:
         """Write the text to a file. Return the path for display, or "" if no file was written."""
-        if self._home is None:
+        if self._state_dir is None:
             return ""
-        path = self._home / FILE_NAME
+        path = self._state_dir / FILE_NAME
         try:
             path.write_text(f"{text}\n", encoding="utf-8", errors="replace")
         except OSError:
@@ -90,11 +92,11 @@ async def _clipboard_command_error(words: Sequence[str], text: str) -> str:
         *words, stdin=asyncio.subprocess.PIPE, stdout=quiet, stderr=quiet, env=clipboard_environment()
     )
     try:
-        await asyncio.wait_for(process.communicate(text.encode(errors="replace")), COMMAND_WITHIN_S)
+        await asyncio.wait_for(process.communicate(text.encode(errors="replace")), COMMAND_TIMEOUT_S)
     except TimeoutError:
         process.kill()
         await process.wait()
-        return f"timed out after {COMMAND_WITHIN_S:g} s"
+        return f"timed out after {COMMAND_TIMEOUT_S:g} s"
     return f"exited with status {process.returncode}" if process.returncode else ""
 
 

@@ -1,6 +1,6 @@
 """Delays a frame until every visible pane has rows for its current size, so that no partial frame is shown.
 
-Invariant: delayed regions are painted with the next frame, and after `HELD_S_MAX` even an incomplete frame is written.
+Invariant: delayed regions are painted with the next frame, and after `DELAY_S_MAX` even an incomplete frame is written.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from textual.screen import Screen
 from tui.terminal.changed_lines import changed_lines
 from tui.widgets.rows import RowPane
 
-HELD_S_MAX = 0.25
+DELAY_S_MAX = 0.25
 
 
 class CompleteFrames(Screen[Any]):
     """A screen of row panes that suppresses the empty frame that Textual would write on mount and after a resize."""
 
-    _held_since_s = 0.0
+    _delayed_since_s = 0.0
     _panes: tuple[RowPane, ...] = ()
 
     @property
@@ -30,16 +30,17 @@ class CompleteFrames(Screen[Any]):
         return self._panes
 
     @property
-    def whole(self) -> bool:
+    def is_complete(self) -> bool:
+        """Whether every visible pane has rows for its current size."""
         return all(pane.fits or not pane.region.area for pane in self.panes)
 
     def _compositor_refresh(self) -> None:
-        if self.is_current and not self.whole:
+        if self.is_current and not self.is_complete:
             now_s = time.monotonic()
-            self._held_since_s = self._held_since_s or now_s
-            if now_s - self._held_since_s < HELD_S_MAX:
+            self._delayed_since_s = self._delayed_since_s or now_s
+            if now_s - self._delayed_since_s < DELAY_S_MAX:
                 return  # its regions stay dirty
-        self._held_since_s = 0.0
+        self._delayed_since_s = 0.0
         compositor = self._compositor
         lines = None
         if self.app.screen is self and compositor._dirty_regions:
@@ -53,7 +54,7 @@ class CompleteFrames(Screen[Any]):
 
     def write_delayed_frame(self) -> None:
         """Write a delayed frame, even if no row has changed. Call this after updating the panes."""
-        if self._held_since_s:
+        if self._delayed_since_s:
             self.refresh()
 
     def lay_out_now(self) -> None:

@@ -24,19 +24,19 @@ from tui.terminal.background import BACKGROUND_QUERY, BackgroundReplyParser
 
 
 class TerminalOutput:
-    """A file wrapper that discards output after the first error. It then calls `gone` once, in the writer's thread."""
+    """A file wrapper that discards output after the first error. It calls `on_error` once, in the writer's thread."""
 
-    def __init__(self, file: IO[str], gone: Callable[[], object]) -> None:
+    def __init__(self, file: IO[str], on_error: Callable[[], object]) -> None:
         self._file = file
-        self._gone = gone
-        self._is_gone = False
+        self._on_error = on_error
+        self._has_failed = False
 
     def write(self, text: str) -> int:
-        self._unless_gone(lambda: self._file.write(text))
+        self._try_output(lambda: self._file.write(text))
         return len(text)
 
     def flush(self) -> None:
-        self._unless_gone(self._file.flush)
+        self._try_output(self._file.flush)
 
     def fileno(self) -> int:
         return self._file.fileno()
@@ -44,14 +44,14 @@ class TerminalOutput:
     def isatty(self) -> bool:
         return self._file.isatty()
 
-    def _unless_gone(self, act: Callable[[], object]) -> None:
-        if self._is_gone:
+    def _try_output(self, operation: Callable[[], object]) -> None:
+        if self._has_failed:
             return
         try:
-            act()
+            operation()
         except OSError:
-            self._is_gone = True
-            self._gone()
+            self._has_failed = True
+            self._on_error()
 
 
 def _supports_osc() -> bool:
@@ -63,20 +63,20 @@ class TerminalOutputDriver(LinuxDriver):
     """Textual's driver for Linux and macOS, writing through `TerminalOutput`.
 
     It draws on standard output, so that `2>errors` does not capture the frames. It reports the terminal's background
-    to the app, and calls `taken(write)` whenever it enters application mode.
+    to the app, and calls `on_start(write)` whenever it takes over the terminal (Textual's "application mode").
     """
 
     def __init__(
-        self, app: App[Any], *, taken: Callable[[Callable[[str], None]], None] | None = None, **settings: Any
+        self, app: App[Any], *, on_start: Callable[[Callable[[str], None]], None] | None = None, **settings: Any
     ) -> None:
         super().__init__(app, **settings)
         loop = asyncio.get_running_loop()
-        self._ground = lambda light: loop.call_soon_threadsafe(app.ground, light)  # type: ignore[attr-defined]
+        self._report_background = lambda light: loop.call_soon_threadsafe(app.ground, light)  # type: ignore[attr-defined]
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
         self._file = TerminalOutput(sys.__stdout__, lambda: loop.call_soon_threadsafe(app.exit))  # type: ignore[assignment]
         self._title = app.create_terminal_title(self.write) if _supports_osc() else None  # type: ignore[attr-defined]
-        self._taken = taken or (lambda write: None)
-        self._has_terminal = self._is_away = False
+        self._on_start = on_start or (lambda write: None)
+        self._has_terminal = self._is_suspended = False
         # Textual handles these directly in the signal handler, which can interrupt a write and deadlock on its lock.
         loop.add_signal_handler(signal.SIGTSTP, self._sigtstp_application)
         loop.add_signal_handler(signal.SIGCONT, self._sigcont_application)
@@ -88,17 +88,17 @@ class TerminalOutputDriver(LinuxDriver):
             self.write(BACKGROUND_QUERY)
             self.flush()
         if self._title is not None:
-            self._title.take()
-        self._taken(self.write)
+            self._title.activate()
+        self._on_start(self.write)
 
     def stop_application_mode(self) -> None:
         self._has_terminal = False
         if self._title is not None:
-            self._title.give_back()
+            self._title.restore()
         super().stop_application_mode()
 
     def _sigtstp_application(self, *signalled: object) -> None:
-        self._is_away = True
+        self._is_suspended = True
         super()._sigtstp_application(*signalled)
 
     def _sigcont_application(self, *signalled: object) -> None:
@@ -109,12 +109,12 @@ class TerminalOutputDriver(LinuxDriver):
         """
         if self._has_terminal and self._auto_restart and os.isatty(self.fileno):
             self.suspend_application_mode()
-            self._is_away = True
-        if self._is_away:
-            self._is_away = False
+            self._is_suspended = True
+        if self._is_suspended:
+            self._is_suspended = False
             super()._sigcont_application(*signalled)
 
     def run_input_thread(self) -> None:
         """Patch the parser class that Textual instantiates here, since it has no hook for a custom parser."""
-        linux_driver.XTermParser = partial(BackgroundReplyParser, self._ground)  # type: ignore[assignment, attr-defined]
+        linux_driver.XTermParser = partial(BackgroundReplyParser, self._report_background)  # type: ignore[assignment, attr-defined]
         super().run_input_thread()

@@ -51,16 +51,16 @@ class Suspender:
         self._session = session
         self._playback = session if isinstance(session, _Pausable) else None
         self._resync = resync
-        self._was_playing = self._away = False
+        self._was_playing = self._is_suspended = False
 
     def suspend(self) -> None:
         """Pause the session and stop the process group."""
-        if self._away:
+        if self._is_suspended:
             return
         if self._dashboard.is_headless or not has_job_control():
             self._dashboard.say("cannot suspend: the dashboard was not started from a shell with job control", bad=True)
             return
-        self._away = True
+        self._is_suspended = True
         if isinstance(self._session, LiveSession):
             self._session.pause_events()
         self._was_playing = self._playback is not None and self._playback.playing
@@ -70,7 +70,7 @@ class Suspender:
 
     def resume(self) -> None:
         """Resume the session and repaint the whole screen."""
-        self._away = False
+        self._is_suspended = False
         if isinstance(self._session, LiveSession):
             self._session.resume_events(self._resync)
         if self._playback is not None and self._was_playing:

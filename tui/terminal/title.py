@@ -16,22 +16,22 @@ class TerminalTitle:
         self._title = title
         self._write = write
         self._written = ""
-        self._ours = False
+        self._is_active = False
 
-    def take(self) -> None:
+    def activate(self) -> None:
         """Save the terminal's title and set the dashboard's."""
-        self._ours = True
+        self._is_active = True
         self._written = ""
         self._write(PUSH_TITLE)
         self.refresh()
 
-    def give_back(self) -> None:
+    def restore(self) -> None:
         """Restore the saved title."""
-        if self._ours:
+        if self._is_active:
             self._write(POP_TITLE)
-        self._ours = False
+        self._is_active = False
 
     def refresh(self) -> None:
-        if self._ours and (title := self._title()) != self._written:
+        if self._is_active and (title := self._title()) != self._written:
             self._written = title
             self._write(f"\x1b]2;{title}\x07")

@@ -62,9 +62,9 @@ from cluster.sim.run import run
 from cluster.sim.setup import Setup
 run(Setup(seed=0, steps=2_000))
 began = time.process_time()
-played = [run(Setup(seed=seed, steps=6_000)) for seed in range(int(sys.argv[1]))]
+outcomes = [run(Setup(seed=seed, steps=6_000)) for seed in range(int(sys.argv[1]))]
 cpu_s = time.process_time() - began
-print(json.dumps({"state": native.STATE, "cpu_s": cpu_s, "played": [repr(outcome) for outcome in played]}))
+print(json.dumps({"state": native.STATE, "cpu_s": cpu_s, "outcomes": [repr(outcome) for outcome in outcomes]}))
 """
 
 
@@ -77,18 +77,18 @@ class BuildResult(msgspec.Struct, frozen=True):
     path: str
 
 
-def compile_modules(tell: Progress) -> BuildResult:
+def compile_modules(on_progress: Progress) -> BuildResult:
     """Compile, verify and install the modules. Raise `EnvironmentFailed` on failure."""
-    _expect_compiler()
+    _require_compiler()
     target = native.build_directory()
     with _build_folder(target) as build_dir:
-        tell("preparing the compiler ...")
+        on_progress("preparing the compiler ...")
         tools = _compiler_python(target.with_name("tools"))
-        tell(f"compiling {len(native.MODULES)} modules, about a minute ...")
+        on_progress(f"compiling {len(native.MODULES)} modules, about a minute ...")
         _compile(tools, build_dir)
         output = build_dir / "output"
         _collect_compiled_files(build_dir / "copy", output)
-        tell(f"running {VERIFICATION_SEEDS} seeds with and without the compiled modules ...")
+        on_progress(f"running {VERIFICATION_SEEDS} seeds with and without the compiled modules ...")
         speedup = _compare_with_sources(output)
         remove(target)
         output.rename(target)
@@ -105,7 +105,7 @@ def remove(target: Path) -> bool:
     return True
 
 
-def _expect_compiler() -> None:
+def _require_compiler() -> None:
     command = str(sysconfig.get_config_var("CC") or "cc").split()[0]
     if shutil.which(command) is None and shutil.which("cc") is None:
         raise EnvironmentFailed(
@@ -116,9 +116,9 @@ def _expect_compiler() -> None:
         raise EnvironmentFailed(
             f"{header} is missing: install Python's headers (Debian, Ubuntu: apt-get install python3-dev)"
         )
-    if not _in_checkout() and (lacking := extras.missing_packages("native")):
+    if not _in_checkout() and (missing := extras.missing_packages("native")):
         raise EnvironmentFailed(
-            f"compiling needs {' and '.join(lacking)} from the 'native' extra: {extras.install_command('native')}"
+            f"compiling needs {' and '.join(missing)} from the 'native' extra: {extras.install_command('native')}"
         )
 
 
@@ -201,7 +201,7 @@ def _compare_with_sources(output: Path) -> float:
         raise EnvironmentFailed(
             f"the compiled modules did not load (state: {compiled['state']}); the Python sources remain in use"
         )
-    if compiled["played"] != sources["played"]:
+    if compiled["outcomes"] != sources["outcomes"]:
         raise EnvironmentFailed(
             "the compiled simulator gives different results; the Python sources remain in use. Please report this bug"
         )

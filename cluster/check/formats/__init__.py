@@ -21,7 +21,7 @@ FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] 
 }
 
 _COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
-_BLANKS_AND_REMARKS = re.compile(rf"(?:[{BLANK}]|{COMMENT.pattern})*+")
+_BLANKS_AND_COMMENTS = re.compile(rf"(?:[{BLANK}]|{COMMENT.pattern})*+")
 _JSON = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
@@ -33,8 +33,8 @@ _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':
 
 def detect_format(text: str) -> str:
     """Return the name of the text's format ("jsonl" for empty text). Raise `Malformed`."""
-    text = _uncoloured(text)
-    start = _BLANKS_AND_REMARKS.match(text).end()  # type: ignore[union-attr]  # it matches everywhere
+    text = _strip_colours(text)
+    start = _BLANKS_AND_COMMENTS.match(text).end()  # type: ignore[union-attr]  # it matches everywhere
     if start == len(text):
         return "jsonl"
     if jepsen_log.is_jepsen_log(text):
@@ -59,7 +59,7 @@ def entries(text: str, name: str = "", skipped: SkipReasons | None = None) -> It
 
     `skipped` counts skipped input by reason.
     """
-    text = _uncoloured(text)
+    text = _strip_colours(text)
     return FORMATS[name or detect_format(text)](text, SkipReasons() if skipped is None else skipped)
 
 
@@ -68,5 +68,5 @@ def read(text: str, name: str = "", skipped: SkipReasons | None = None) -> list[
     return list(entries(text, name, skipped))
 
 
-def _uncoloured(text: str) -> str:
+def _strip_colours(text: str) -> str:
     return _COLOUR.sub("", text) if "\x1b" in text else text

@@ -107,23 +107,23 @@ class _OpenBracket:
 
 def parse_values(text: str) -> Iterator[tuple[Any, int]]:
     """Yield each top-level value with its starting line. Raise `EdnError`."""
-    return ((value, line) for value, line, _ in _top_level_values(text, inside=False))
+    return ((value, line) for value, line, _ in _top_level_values(text, flatten=False))
 
 
 def parse_items(text: str) -> Iterator[tuple[Any, int]]:
     """Like `parse_values`, but yield the items of a top-level vector or list individually."""
-    return ((value, line) for value, line, _ in _top_level_values(text, inside=True))
+    return ((value, line) for value, line, _ in _top_level_values(text, flatten=True))
 
 
 def parse_first_value(text: str) -> tuple[Any, str]:
     """Return the first value and the remaining text. Raise `EdnError` if it is invalid or missing."""
-    for value, _, end in _top_level_values(text, inside=False):
+    for value, _, end in _top_level_values(text, flatten=False):
         return value, text[end:]
     raise EdnError(1, "expected a value")
 
 
-def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]:
-    """Yield `(value, starting line, end offset)`. With `inside`, top-level sequences are flattened."""
+def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]]:
+    """Yield `(value, starting line, end offset)`. With `flatten`, top-level sequences are flattened."""
     stack: list[_OpenBracket] = []
     at = 0
     line = 1
@@ -132,11 +132,11 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
     atom_cache: dict[str, Any] = {}
     value_start = 0
     while True:
-        flat = _FLAT.match(text, at, at + HISTORY_RECORD_CHARS_MAX) if inside and len(stack) == base else None
+        flat = _FLAT.match(text, at, at + HISTORY_RECORD_CHARS_MAX) if flatten and len(stack) == base else None
         if flat is not None:
             line += text.count("\n", at, flat.start(1))
             at = flat.end()
-            yield _flat_map(flat[1], line, atom_cache), line, at
+            yield _parse_flat_map(flat[1], line, atom_cache), line, at
             line += flat[1].count("\n")
             continue
         token = _TOKEN.match(text, at)
@@ -150,11 +150,11 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
             start_line = line
             value_start = token.start(kind)
         _check_record_length(token.end() - value_start, start_line)
-        found = _take_token(stack, kind, token[kind], line)
+        found = _handle_token(stack, kind, token[kind], line)
         line += text.count("\n", token.start(kind), token.end())
         at = token.end()
         if (
-            inside
+            flatten
             and kind == "open"
             and not base
             and token[kind] in _SEQUENCES
@@ -186,7 +186,7 @@ def parse_single_value(text: str) -> Any:
     return found[0][0]
 
 
-def _flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[str, Any]:
+def _parse_flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[str, Any]:
     """Parse a map that matches `_FLAT`. `atom_cache` caches parsed keywords and constants."""
     pairs = _PAIR.findall(text)
     found: dict[str, Any] = {}
@@ -200,7 +200,7 @@ def _flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[str, Any
         elif len(value) < 19 and value.isdecimal():
             found[key] = int(value)
         else:
-            found[key] = _atom(value, line)
+            found[key] = _parse_atom(value, line)
             if value[0] == ":" or value in _CONSTANTS:
                 atom_cache[value] = found[key]
     if len(found) < len(pairs):
@@ -208,7 +208,7 @@ def _flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[str, Any
     return found
 
 
-def _take_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> list[Any]:
+def _handle_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> list[Any]:
     """Process one token. Return a list of the top-level value that it completes, if any."""
     if kind in ("open", "tag", "discard"):
         if len(stack) >= DEPTH_MAX:
@@ -219,8 +219,8 @@ def _take_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> 
             stack.append(_OpenBracket(kind, line, f"#{token}" if kind == "tag" else "#_"))
         return []
     if kind == "close":
-        return _add_to_parent(stack, _closed_collection(stack, token, line))
-    return _add_to_parent(stack, _text(token, line) if kind == "text" else _atom(token, line))
+        return _add_to_parent(stack, _close_collection(stack, token, line))
+    return _add_to_parent(stack, _parse_string(token, line) if kind == "text" else _parse_atom(token, line))
 
 
 def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
@@ -235,7 +235,7 @@ def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
     return [value]
 
 
-def _closed_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
+def _close_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
     """Pop the collection that the closing bracket `token` ends, and return its value."""
     if not stack or _CLOSER.get(stack[-1].kind) != token:
         expected = (
@@ -255,7 +255,7 @@ def _closed_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
     return dict(zip(keys, opened.items[1::2], strict=True))
 
 
-def _text(token: str, line: int) -> str:
+def _parse_string(token: str, line: int) -> str:
     """Parse a string literal, decoding its escapes."""
 
     def unescape(escape: re.Match[str]) -> str:
@@ -272,7 +272,7 @@ def _text(token: str, line: int) -> str:
         raise EdnError(line, "unpaired surrogate in a string") from None
 
 
-def _atom(token: str, line: int) -> Any:
+def _parse_atom(token: str, line: int) -> Any:
     """Parse a constant, keyword, number or symbol."""
     if token in _CONSTANTS:
         return _CONSTANTS[token]

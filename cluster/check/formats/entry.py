@@ -19,8 +19,8 @@ from cluster.core.errors import FaultlineError
 from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
 KINDS = ("invoke", "ok", "fail", "info")
-NEMESIS = "nemesis"
-_WHOLE_NUMBER_BOUND = 10**NUMBER_DIGITS_MAX
+NEMESIS = "nemesis"  # Jepsen's name for the process that injects faults
+_INTEGER_BOUND = 10**NUMBER_DIGITS_MAX
 # A comment line in a format that has no comment syntax of its own.
 COMMENT = re.compile(r"(?://|;|#(?=[\s!#]))[^\n]*")
 # Counts of skipped input, by reason (a plural noun phrase).
@@ -37,9 +37,9 @@ class Malformed(FaultlineError):
 
 
 class MissingValue(msgspec.Struct, frozen=True):
-    """A placeholder for a missing `value` field. `instead` names an unknown field that may hold the value."""
+    """A placeholder for a missing `value` field. `candidate_field` names an unknown field that may hold the value."""
 
-    instead: str
+    candidate_field: str
 
 
 class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
@@ -99,11 +99,11 @@ def parse_process(value: Any, line: int) -> str:
 
 def parse_integer(value: Any, field_name: str, line: int, hint: str = "") -> int | None:
     """Parse an optional integer, which may be a string. Raise `Malformed`, with the hint `hint` appended."""
-    if value is None or (type(value) is int and abs(value) < _WHOLE_NUMBER_BOUND):
+    if value is None or (type(value) is int and abs(value) < _INTEGER_BOUND):
         return value
     is_digits = isinstance(value, str) and value.strip().isdecimal()
     if is_digits or type(value) is int or (isinstance(value, float) and value.is_integer()):
-        if len(value.strip()) > NUMBER_DIGITS_MAX if is_digits else abs(value) >= _WHOLE_NUMBER_BOUND:
+        if len(value.strip()) > NUMBER_DIGITS_MAX if is_digits else abs(value) >= _INTEGER_BOUND:
             raise Malformed(line, f"{field_name} has more than {NUMBER_DIGITS_MAX} digits")
         return int(value)
     raise Malformed(line, f"{field_name} is not an integer: {edn_text(value)[:40]}{hint}")

@@ -27,7 +27,7 @@ def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEn
         skipped["values behind #_"] += text.count("#_")
     try:
         for item, line in parse_items(text):
-            entry = parser.entry(_map(item, line), line)
+            entry = parser.entry(_require_map(item, line), line)
             if entry is not None:
                 yield entry
     except EdnError as error:
@@ -35,7 +35,7 @@ def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEn
     parser.finish()
 
 
-def _map(item: Any, line: int) -> dict[str, Any]:
+def _require_map(item: Any, line: int) -> dict[str, Any]:
     while isinstance(item, Tagged):
         item = item.value
     if not isinstance(item, dict):

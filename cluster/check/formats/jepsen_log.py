@@ -52,7 +52,7 @@ _OPERATION_OF_UNKNOWN_LOGGER = re.compile(
 # A type anywhere but in a map.
 _OPERATION_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fail|info)\b", re.IGNORECASE)
 # The start of a logged operation: a process column.
-_BEGUN = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")
+_OPERATION_START = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")
 _NEXT_TEST = re.compile(r"\bjepsen\.core(?: -|:)? Running test")
 _TABS_BEFORE_ERROR = 3  # between process, type, f and value; a fourth tab precedes the error
 _HEADER = ("process", "type", "f")
@@ -66,7 +66,7 @@ def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEn
         if process == NEMESIS:
             skip_counts["records of the nemesis"] += 1
         else:
-            yield _entry(process, columns, number)
+            yield _build_entry(process, columns, number)
 
 
 def is_jepsen_log(text: str) -> bool:
@@ -77,7 +77,7 @@ def is_jepsen_log(text: str) -> bool:
 def begins_operation_list(line: str) -> bool:
     """Return whether the line can be the first line of a plain operation list."""
     found = OPERATION.fullmatch(line)
-    return (found is not None and _word(found["kind"]).lower() in KINDS) or _names_columns(line)
+    return (found is not None and _strip_quotes(found["kind"]).lower() in KINDS) or _is_header(line)
 
 
 def _numbered_lines(text: str) -> Iterator[tuple[int, str]]:
@@ -105,8 +105,8 @@ def _logged_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
         found = OPERATION.fullmatch(line, logger.end()) if logger else None
         if found is not None:
             has_operation = True
-            yield parse_process(_word(found["process"]), number), found, number
-        elif logger and (_OPERATION_TYPE.search(line, logger.end()) or _BEGUN.match(line, logger.end())):
+            yield parse_process(_strip_quotes(found["process"]), number), found, number
+        elif logger and (_OPERATION_TYPE.search(line, logger.end()) or _OPERATION_START.match(line, logger.end())):
             raise Malformed(number, f"expected process, :type, :f and value, not {line[logger.end() :].strip()[:40]!r}")
         elif not logger and _OPERATION_OF_UNKNOWN_LOGGER.search(line):
             raise Malformed(
@@ -127,14 +127,15 @@ def _listed_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
         found = OPERATION.fullmatch(line)
         if found is not None:
             in_error_text = (
-                _word(found["kind"]).lower() in ("fail", "info") and line.strip().count("\t") > _TABS_BEFORE_ERROR
+                _strip_quotes(found["kind"]).lower() in ("fail", "info")
+                and line.strip().count("\t") > _TABS_BEFORE_ERROR
             )
-            yield parse_process(_word(found["process"]), number), found, number
+            yield parse_process(_strip_quotes(found["process"]), number), found, number
         elif in_error_text and not _OPERATION_TYPE.search(line):
             skipped["lines of errors"] += 1
         elif COMMENT.match(line.strip()):
             skipped["lines of comment"] += 1
-        elif position == 0 and _names_columns(line):
+        elif position == 0 and _is_header(line):
             skipped["lines of column names"] += 1
         else:
             raise Malformed(
@@ -142,27 +143,28 @@ def _listed_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
             )
 
 
-def _names_columns(line: str) -> bool:
+def _is_header(line: str) -> bool:
     return tuple(line.lower().split(maxsplit=3)[:3]) == _HEADER
 
 
-def _word(column: str) -> str:
+def _strip_quotes(column: str) -> str:
     return column.strip(':"')
 
 
-def _entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
+def _build_entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
+    """Convert the columns of one operation to an entry. Raise `Malformed`."""
     rest = columns["rest"]
     if decode_error := describe_undecodable_byte(columns[0].removesuffix(rest)):
         raise Malformed(line, decode_error)
-    kind = parse_kind(_word(columns["kind"]), line)
-    f = _word(columns["f"]).lower()
-    value, error = _value(rest, kind, line)
+    kind = parse_kind(_strip_quotes(columns["kind"]), line)
+    f = _strip_quotes(columns["f"]).lower()
+    value, error = _parse_value(rest, kind, line)
     if isinstance(value, Keyword) and kind in ("fail", "info") and not error:
         return HistoryEntry(line=line, kind=kind, process=intern(process), f=intern(f), error=value.name)
     return HistoryEntry(line=line, kind=kind, process=intern(process), f=intern(f), value=value, error=error)
 
 
-def _value(rest: str, kind: str, line: int) -> tuple[Any, str]:
+def _parse_value(rest: str, kind: str, line: int) -> tuple[Any, str]:
     """Return the value and the error text that follows it."""
     if not rest.strip():
         return MissingValue("") if kind == "ok" else None, ""

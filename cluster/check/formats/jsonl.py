@@ -38,14 +38,14 @@ def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEn
     del text  # otherwise a long history stays in memory both as text and as entries
     at, line = yield from parse_uniform_prefix(chunks, parser)
     chunks.reverse()
-    yield from _entries_of_records(_values("".join(chunks), skipped, at, line), parser)
+    yield from _entries_of_records(_decode_values("".join(chunks), skipped, at, line), parser)
 
 
 def entries_of_recording(lines: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Convert the history of a recording to entries, as if it were exported. Line numbers count records."""
     return _entries_of_records(
         (
-            (_plain_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)
+            (_convert_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)
             for number, line in enumerate(lines, 1)
         ),
         RecordParser(SkipReasons() if skipped is None else skipped, resets=True),
@@ -67,16 +67,16 @@ def _entries_of_records(records: Iterable[tuple[Any, int]], parser: RecordParser
     parser.finish()
 
 
-def _plain_fields(found: Any, line: int, types_to_convert: frozenset[type]) -> Any:
+def _convert_fields(found: Any, line: int, types_to_convert: frozenset[type]) -> Any:
     """Convert, in place, the fields whose type is in `types_to_convert` to the types of `edn`. Raise `Malformed`."""
     if type(found) is dict:
         for name, value in found.items():
             if type(value) in types_to_convert:
-                found[name] = _plain(value, line)
+                found[name] = _to_edn_value(value, line)
     return found
 
 
-def _plain(value: Any, line: int, depth: int = 0) -> Any:
+def _to_edn_value(value: Any, line: int, depth: int = 0) -> Any:
     """Convert a JSON value to the types of `edn`. Raise `Malformed`."""
     if depth > DEPTH_MAX:
         raise Malformed(line, f"nested deeper than {DEPTH_MAX}")
@@ -84,9 +84,9 @@ def _plain(value: Any, line: int, depth: int = 0) -> Any:
         if not value.isascii() and any("\ud800" <= character <= "\udfff" for character in value):
             raise Malformed(line, "unpaired surrogate in a string")
     elif isinstance(value, list):
-        return tuple(_plain(item, line, depth + 1) for item in value)
+        return tuple(_to_edn_value(item, line, depth + 1) for item in value)
     elif isinstance(value, dict):
-        return {edn_text(key): _plain(item, line, depth + 1) for key, item in value.items()}
+        return {edn_text(key): _to_edn_value(item, line, depth + 1) for key, item in value.items()}
     elif isinstance(value, float) and abs(value) == float("inf"):
         raise Malformed(line, "number out of range")
     return value
@@ -113,7 +113,7 @@ def _bounded_int(digits: str) -> int:
     return int(digits)
 
 
-_value = json.JSONDecoder(
+_decode_strict = json.JSONDecoder(
     object_pairs_hook=_object_without_duplicates, parse_constant=_reject_constant, parse_int=_bounded_int
 ).raw_decode
 
@@ -133,7 +133,7 @@ class _BoundedDecoder:
             self._window = self._text[at : at + 2 * HISTORY_RECORD_CHARS_MAX]
         offset = at - self._start
         try:
-            value, end = _value(self._window, offset)
+            value, end = _decode_strict(self._window, offset)
         except json.JSONDecodeError as error:
             stopped = len(self._window) if error.msg.startswith("Unterminated") else error.pos
             if stopped - offset > HISTORY_RECORD_CHARS_MAX:
@@ -148,7 +148,7 @@ class _BoundedDecoder:
         return value, self._start + end
 
 
-_quick_value = msgspec.json.Decoder().decode
+_decode_fast = msgspec.json.Decoder().decode
 
 
 def _decode_single_line(line: str) -> dict[str, Any] | None:
@@ -157,24 +157,24 @@ def _decode_single_line(line: str) -> dict[str, Any] | None:
     This decoder is four times faster but accepts duplicate fields, so the line must have exactly one colon per field.
     """
     try:
-        found: dict[str, Any] = _quick_value(line)
+        found: dict[str, Any] = _decode_fast(line)
         if line.count(":") != len(found):
             return None
         if "[" in line:
             for name, value in found.items():
                 if type(value) is list:
-                    found[name] = _plain(value, 0)
+                    found[name] = _to_edn_value(value, 0)
     except (*UNDECODABLE, RecursionError, Malformed):
         return None
     return found
 
 
-def _values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
+def _decode_values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
     """Yield each value from offset `at` on, with its line. Top-level arrays are flattened. Raise `Malformed`."""
     # Only an escape can produce an unpaired surrogate.
     types_to_convert = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
     began = at
-    opened = 0  # the line of the unclosed top-level array, if any
+    array_line = 0  # the line of the unclosed top-level array, if any
     decoder = _BoundedDecoder(text)
     line_end = -1
     while True:
@@ -192,8 +192,8 @@ def _values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iter
                 at = comment.end()
                 skipped["lines of comment"] += 1
                 continue
-            if text[at] == ("]" if opened else "["):
-                opened = 0 if opened else line
+            if text[at] == ("]" if array_line else "["):
+                array_line = 0 if array_line else line
                 at = at + 1
                 continue
         if at > line_end:  # once per line: a whole history may be on one line
@@ -206,9 +206,9 @@ def _values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iter
                 at = line_end
                 continue
         value, at = decoder.decode(at, line)
-        yield _plain_fields(value, line, types_to_convert), line
-    if opened:
-        raise Malformed(opened, "invalid JSON: [ is never closed")
+        yield _convert_fields(value, line, types_to_convert), line
+    if array_line:
+        raise Malformed(array_line, "invalid JSON: [ is never closed")
 
 
 def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> Malformed:

@@ -30,7 +30,7 @@ def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
         and _have_different_times(entries)
     ):
         entries.sort(key=attrgetter("time_ns"))
-        _let_same_time_overlap(entries)
+        _overlap_simultaneous_entries(entries)
     return entries
 
 
@@ -62,7 +62,7 @@ def _all_have(field: str, entries: list[HistoryEntry]) -> bool:
     return False
 
 
-def _let_same_time_overlap(entries: list[HistoryEntry]) -> None:
+def _overlap_simultaneous_entries(entries: list[HistoryEntry]) -> None:
     """Reorder each run of entries with equal times, in place, to maximize concurrency."""
     start = 0
     for index in range(1, len(entries) + 1):

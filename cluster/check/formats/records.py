@@ -8,7 +8,7 @@ Field names, types and operation names are case-insensitive:
 - Optional: `time` (nanoseconds), `key`, `node` (the responding node), `index` and `error`.
 
 Invariants:
-- A record without a process is skipped as a *marker* only if it cannot be an operation.
+- A record without a process is a *marker*, such as a test phase. It is skipped only if it cannot be an operation.
 - Unknown fields are counted by name, so that a value stored under `val` is not lost silently. A field that looks like a
   misnamed key is rejected, because all keys would be checked as one register.
 """
@@ -34,10 +34,10 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READS = ("read", "get")
-_WITHOUT_TIMES = "; if the lines are already in order, omit `time`"
-_KEYS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))
+_OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
+_KEY_LIKE_FIELDS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))
 # Likely misnamings of `time`.
-_CLOCKS = frozenset(("timestamp", "ts", "at", "when", "clock", "date", "datetime", "time_ns", "at_us"))
+_TIME_LIKE_FIELDS = frozenset(("timestamp", "ts", "at", "when", "clock", "date", "datetime", "time_ns", "at_us"))
 _UNKNOWN_FIELDS_MAX = 20  # distinct unknown field names that are counted individually
 
 
@@ -54,7 +54,7 @@ class RecordParser:
         self._fields: dict[str, str] = {}  # name as written -> canonical name, or "" if unknown
         # Caches from the spelling in the history to the canonical form.
         self._kinds: dict[str, str] = {}
-        self.fs: dict[str, str] = {}
+        self.operation_names: dict[str, str] = {}
         self.processes: dict[int | str, str] = {}
         self._has_operation = False
         self._markers = 0
@@ -92,19 +92,19 @@ class RecordParser:
             return None
         name = self.processes.get(process) if type(process) in (int, str) else None
         if name is None:
-            name = self._process(process, line)
+            name = self._parse_process(process, line)
         if name == NEMESIS:
-            return self._reset_by_nemesis(record, line)
+            return self._parse_nemesis_record(record, line)
         self._has_operation = True
         for field in unknown:
-            if field.lower() in _KEYS and "key" not in record:
+            if field.lower() in _KEY_LIKE_FIELDS and "key" not in record:
                 raise Malformed(
                     line,
                     f"field `{field}` looks like the operation's key: rename it to `key`, or remove it if it is not",
                 )
             ordered = record.get("time") is not None or record.get("index") is not None
             self._count_unknown_field(
-                field, "" if ordered or field.lower() not in _CLOCKS else ", so that the lines' order counts"
+                field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else ", so that the lines' order counts"
             )
         spelling = name_of(record.get("f"))
         kind = name_of(record.get("type"))
@@ -118,15 +118,15 @@ class RecordParser:
         time_ns = record.get("time")
         entry = HistoryEntry(
             line=line,
-            kind=self._kinds.get(kind) or self._kind(kind, line, unknown),
+            kind=self._kinds.get(kind) or self._parse_kind(kind, line, unknown),
             process=name,
-            f=self.fs.get(spelling) or self._f(spelling, line, unknown),
+            f=self.operation_names.get(spelling) or self._parse_operation_name(spelling, line, unknown),
             value=intern(value) if type(value) is str else value,
             key=intern(key) if type(key) is str else key,
             index=index if index is None else parse_integer(index, "index", line),
             time_ns=time_ns
             if time_ns is None
-            else parse_integer(time_ns, "time (in nanoseconds)", line, _WITHOUT_TIMES),
+            else parse_integer(time_ns, "time (in nanoseconds)", line, _OMIT_TIME_HINT),
             node=intern(name_of(node)) if node else "",
             error="" if error is None else intern(name_of(error) or edn_text(error)),
         )
@@ -139,23 +139,23 @@ class RecordParser:
         self.has_read_value = has_value
         self._valueless_read_line = self._valueless_read_line or line
 
-    def _process(self, process: Any, line: int) -> str:
+    def _parse_process(self, process: Any, line: int) -> str:
         name = intern(parse_process(process, line))
         if type(process) in (int, str):
             self.processes[process] = name
         return name
 
-    def _kind(self, spelling: str, line: int, unknown: list[str]) -> str:
+    def _parse_kind(self, spelling: str, line: int, unknown: list[str]) -> str:
         if not spelling.strip(" :"):
             raise Malformed(line, f"record has no `type` (invoke, ok, fail or info).{_other_fields_hint(unknown)}")
         kind = self._kinds[spelling] = parse_kind(spelling, line)
         return kind
 
-    def _f(self, spelling: str, line: int, unknown: list[str]) -> str:
+    def _parse_operation_name(self, spelling: str, line: int, unknown: list[str]) -> str:
         f = intern(spelling.strip(" :").lower())
         if not f:
             raise Malformed(line, f"record has no `f` (the operation name).{_other_fields_hint(unknown)}")
-        self.fs[spelling] = f
+        self.operation_names[spelling] = f
         return f
 
     def _fields_by_name(self, record: dict[str, Any], line: int) -> tuple[dict[str, Any], list[str]]:
@@ -176,6 +176,7 @@ class RecordParser:
         return fields, unknown
 
     def _skip_marker(self, record: dict[str, Any], line: int, unknown: list[str]) -> None:
+        """Count a record that has no process as skipped. Raise `Malformed` if it looks like an operation."""
         kind = name_of(record.get("type")).strip().lower()
         if kind in ("invoke", "ok", "fail") or (record.get("f") is not None and kind != "info"):
             raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown)}")
@@ -187,7 +188,8 @@ class RecordParser:
         if not self._has_operation and self._markers > HISTORY_PREAMBLE_RECORDS_MAX:
             self.finish()
 
-    def _reset_by_nemesis(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
+    def _parse_nemesis_record(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
+        """Return the entry for a nemesis record that empties the store. Count any other nemesis record as skipped."""
         if self._resets and record.get("f") == "reset" and record.get("value") is None:
             time_ns = parse_integer(record.get("time"), "time", line)
             index = parse_integer(record.get("index"), "index", line)

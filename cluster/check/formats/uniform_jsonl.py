@@ -60,7 +60,7 @@ def parse_uniform_prefix(chunks: list[str], parser: RecordParser) -> Generator[H
             chunks.pop()
             at = 0
         for number, record in enumerate(records, line):
-            entry = _entry(record, number, parser)
+            entry = _build_entry(record, number, parser)
             if entry is not None:
                 yield entry
         line += len(records)
@@ -90,9 +90,10 @@ def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
     )
 
 
-def _entry(record: Any, line: int, parser: RecordParser) -> HistoryEntry | None:
+def _build_entry(record: Any, line: int, parser: RecordParser) -> HistoryEntry | None:
+    """Convert a decoded record to an entry. Use `parser` for a process or operation name that it has not cached."""
     process = parser.processes.get(record.process)
-    f = parser.fs.get(record.f)
+    f = parser.operation_names.get(record.f)
     if process is None or process == NEMESIS or f is None or record.type is None:
         present = {field: field_value for field in FIELDS if (field_value := getattr(record, field)) is not None}
         return parser.entry({**present, "value": record.value}, line)

@@ -30,8 +30,8 @@ def history(text: str, key: str = "x") -> list[HistoryLine]:
 class _Seen:
     f: str
     value: tuple[Value, ...]
-    begun: int
-    ended: float = float("inf")
+    invoked_at: int
+    returned_at: float = float("inf")
     outcome: str = ""
 
 
@@ -47,7 +47,7 @@ def linearizable(lines: list[HistoryLine], first: Value = None) -> bool:
         operation = open_.pop(line.process)
         operation.outcome = line.kind
         if line.kind == "ok":
-            operation.ended = at
+            operation.returned_at = at
             operation.value = line.value
     effective = [o for o in operations if o.outcome != "fail" and (o.f != "read" or o.outcome == "ok")]
     return _explained(effective, first)
@@ -56,9 +56,9 @@ def linearizable(lines: list[HistoryLine], first: Value = None) -> bool:
 def _explained(left: list[_Seen], state: Value) -> bool:
     if all(operation.outcome != "ok" for operation in left):
         return True
-    limit = min(operation.ended for operation in left)
+    limit = min(operation.returned_at for operation in left)
     for number, operation in enumerate(left):
-        if operation.begun > limit or (operation.f != "write" and operation.value[0] != state):
+        if operation.invoked_at > limit or (operation.f != "write" and operation.value[0] != state):
             continue
         after = state if operation.f == "read" else operation.value[-1]
         if _explained(left[:number] + left[number + 1 :], after):
@@ -202,19 +202,19 @@ def concurrent_history(
 ) -> list[HistoryLine]:
     """Generate fully concurrent operations on one correct register. `shares` weights read, write and CAS."""
     state: Value = None
-    begun: list[HistoryLine] = []
-    ended: list[HistoryLine] = []
+    invoked_at: list[HistoryLine] = []
+    returned_at: list[HistoryLine] = []
     for process in range(operations):
         f = rng.choices(["read", "write", "cas"], shares)[0]
         new = rng.choice(values) if values else f"u{process}"
         expect = state if rng.random() < 0.6 else rng.choice(values or ["?"])
         value: tuple[Value, ...] = {"read": (), "write": (new,), "cas": (expect, new)}[f]
-        begun.append(HistoryLine(process, "invoke", f, "x", value, 0, "n1"))
+        invoked_at.append(HistoryLine(process, "invoke", f, "x", value, 0, "n1"))
         refused = f == "cas" and expect != state
         if f != "read" and not refused:
             state = new
         seen = (state,) if f == "read" else value
-        ended.append(HistoryLine(process, "fail" if refused else "ok", f, "x", seen, 1_000, "n1"))
-    rng.shuffle(begun)
-    rng.shuffle(ended)
-    return begun + ended
+        returned_at.append(HistoryLine(process, "fail" if refused else "ok", f, "x", seen, 1_000, "n1"))
+    rng.shuffle(invoked_at)
+    rng.shuffle(returned_at)
+    return invoked_at + returned_at

@@ -37,8 +37,8 @@ def applied(state: Any, f: str, value: Any, empty: Any) -> Any:
 class Seen:
     f: str
     value: Any
-    begun: int
-    ended: float = field(default=float("inf"))
+    invoked_at: int
+    returned_at: float = field(default=float("inf"))
     outcome: str = ""
 
 
@@ -54,7 +54,7 @@ def seen(records: list[Record]) -> list[Seen]:
         operation = open_.pop(record["process"])
         operation.outcome = record["type"]
         if operation.outcome == "ok":
-            operation.ended = at
+            operation.returned_at = at
             if operation.f == "get":
                 operation.value = record["value"]
     return [o for o in found if o.outcome != "fail" and (o.f != "get" or o.outcome == "ok")]
@@ -69,9 +69,9 @@ def _explained(left: list[Seen], state: Any, empty: Any) -> bool:
     owed = [o for o in left if o.outcome == "ok"]
     if not owed:
         return True
-    limit = min(o.ended for o in owed)
+    limit = min(o.returned_at for o in owed)
     for number, operation in enumerate(left):
-        if operation.begun > limit:
+        if operation.invoked_at > limit:
             continue
         try:
             after = applied(state, operation.f, operation.value, empty)

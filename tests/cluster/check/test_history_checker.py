@@ -36,7 +36,7 @@ def entries(lines: list[HistoryLine]) -> list[HistoryEntry]:
     ]
 
 
-def judged(lines: list[HistoryLine], steps: int = judging.STEPS_MAX) -> HistoryResult:
+def is_checked(lines: list[HistoryLine], steps: int = judging.STEPS_MAX) -> HistoryResult:
     return check_history(build_operations(entries(lines)), steps)
 
 
@@ -54,13 +54,13 @@ def step_by_step(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(judging, "prove_linearizable", lambda operations, start: False)
 
 
-@pytest.fixture(params=["quick", "thrifty", "patient"])
+@pytest.fixture(params=["quick", "approximate", "search"])
 def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by_step: None) -> str:
     """Select the register checker (also with aggressive pruning) or the depth-first search, which must agree."""
-    if request.param == "thrifty":
-        for name in ("THRIFTY_CONFIGS", "THRIFTY_UNKNOWNS"):
+    if request.param == "approximate":
+        for name in ("APPROXIMATE_CONFIGS_MAX", "APPROXIMATE_INDETERMINATE_MAX"):
             monkeypatch.setattr(register, name, 1)
-    if request.param == "patient":
+    if request.param == "search":
         monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     return str(request.param)
 
@@ -71,7 +71,7 @@ def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by
 @settings(max_examples=scaled_examples(600), deadline=None)
 @given(lines=small_histories())
 def test_registers_match_brute_force(lines: list[HistoryLine]) -> None:
-    judgement = judged(lines)
+    judgement = is_checked(lines)
     expected = histories.first_inexplicable(lines)
     event(judgement.verdict)
     assert places(judgement) == ([expected // 1_000] if expected else [])
@@ -87,7 +87,7 @@ def test_wider_register_histories_match_brute_force(who: str, seeds: int) -> Non
         lines = random_history(rng, rng.randrange(4, 13), rng.randrange(3, 7), list("abc")[: rng.randrange(1, 4)])
         expected = histories.first_inexplicable(lines)
         found += expected is not None
-        assert places(judged(lines)) == ([expected // 1_000] if expected else []), seed
+        assert places(is_checked(lines)) == ([expected // 1_000] if expected else []), seed
     assert seeds // 10 < found < seeds * 9 // 10, "both verdicts occur"
 
 
@@ -118,7 +118,7 @@ def test_appendable_objects_match_brute_force_on_fixed_seeds(seeds: int) -> None
     assert found > seeds // 20
 
 
-@pytest.mark.parametrize("weakened", ["_unseen", "_is_viable"])
+@pytest.mark.parametrize("weakened", ["_is_unobservable", "_is_viable"])
 def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(linearizations.LinearizationGraph, weakened, lambda self, *_: weakened == "_is_viable")
     for seed in range(300):
@@ -130,7 +130,7 @@ def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.
 @interpreted
 @pytest.mark.parametrize(
     ("broken", "planted"),
-    [("_unseen", lambda self, state, first: state is not None), ("_is_viable", lambda self, node: node[0] is None)],
+    [("_is_unobservable", lambda self, state, first: state is not None), ("_is_viable", lambda self, node: node[0] is None)],
 )
 def test_unsound_pruning_is_detected(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(linearizations.LinearizationGraph, broken, planted)
@@ -230,7 +230,7 @@ def test_impossible_values_are_malformed(text: str) -> None:
 def test_150_concurrent_operations(shares: tuple[float, float, float], values: list[str]) -> None:
     for seed in range(3):
         lines = concurrent_history(random.Random(seed), 150, shares, values)
-        judgement = judged(lines)
+        judgement = is_checked(lines)
         assert (judgement.verdict, judgement.steps < 10_000) == ("linearizable", True), seed
 
 
@@ -247,7 +247,7 @@ def test_step_count_is_independent_of_value_names() -> None:
             msgspec.structs.replace(line, value=tuple(value and prefix + value for value in line.value))
             for line in lines
         ]
-        judgement = judged(renamed)
+        judgement = is_checked(renamed)
         assert judgement.verdict == "linearizable"
         steps.add(judgement.steps)
     assert len(steps) == 1, steps
@@ -267,12 +267,12 @@ def test_long_append_histories_take_few_steps(clients: int) -> None:
 
 def test_ten_thousand_operations_on_two_hundred_registers() -> None:
     lines = CorrectRegisters(5, 20, 200, unknown=0.01).run(10_000)
-    assert judged(lines).verdict == "linearizable"
+    assert is_checked(lines).verdict == "linearizable"
     reads = [n for n, line in enumerate(lines) if line.kind == "ok" and line.f == "read" and n > 15_000]
     key = lines[reads[0]].key
     old = next(line.value for line in lines if line.kind == "ok" and line.f == "write" and line.key == key)
     lines[reads[0]] = HistoryLine(lines[reads[0]].process, "ok", "read", key, old, 0, "n1")
-    judgement = judged(lines)
+    judgement = is_checked(lines)
     assert places(judgement) == [reads[0] + 1]
     assert judgement.findings[0].key == f'"{key}"'
 
@@ -283,7 +283,7 @@ def test_indeterminate_writes_do_not_compound_the_cost() -> None:
     per_operation = []
     for operations in (2_000, 20_000):
         lines = CorrectRegisters(5, 8, 1, unknown=0.1).run(operations)
-        judgement = judged(lines)
+        judgement = is_checked(lines)
         assert judgement.verdict == "linearizable"
         per_operation.append(judgement.steps / operations)
     assert per_operation[1] < 1.5 * per_operation[0], per_operation
@@ -294,7 +294,7 @@ def test_indeterminate_writes_of_few_values_do_not_compound_the_cost() -> None:
     per_operation = []
     for operations in (2_000, 20_000):
         lines = CorrectRegisters(5, 6, 1, unknown=0.02, values=5).run(operations)
-        judgement = judged(lines)
+        judgement = is_checked(lines)
         assert judgement.verdict == "linearizable"
         per_operation.append(judgement.steps / operations)
     assert per_operation[1] < 1.5 * per_operation[0], per_operation
@@ -309,11 +309,11 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
     monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     for seed in range(seeds):
         lines = CorrectRegisters(seed, 6, 1, unknown=0.01).run(2_000)
-        good = judged(lines)
+        good = is_checked(lines)
         reads = [n for n, line in enumerate(lines) if n > 3_600 and line.kind == "ok" and line.f == "read"]
         old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
         lines[reads[0]] = HistoryLine(lines[reads[0]].process, "ok", "read", lines[reads[0]].key, old, 0, "n1")
-        assert (good.verdict, places(judged(lines))) == ("linearizable", [reads[0] + 1]), seed
+        assert (good.verdict, places(is_checked(lines))) == ("linearizable", [reads[0] + 1]), seed
 
 
 @pytest.mark.usefixtures("step_by_step")
@@ -323,15 +323,20 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
 def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
     """Treat every history as long and every search as stuck, so that excerpts are always used."""
     monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
-    for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("SLICE_STEPS", 1), ("_EXCERPT", size)):
+    for name, value in (
+        ("_FULL_SEARCH_OPERATIONS_MAX", 0),
+        ("_STUCK_SLICES", 1),
+        ("SLICE_STEPS", 1),
+        ("_EXCERPT_OPERATIONS", size),
+    ):
         monkeypatch.setattr(judging, name, value)
     monkeypatch.setattr(linearizations, "_SLICE_STEPS", 1)
-    monkeypatch.setattr(excerpt, "_NEARBY", 2 * size)
+    monkeypatch.setattr(excerpt, "_NEARBY_OPERATIONS", 2 * size)
     for seed in range(202_000, 202_000 + seeds):
         rng = random.Random(seed)
         values = list("abc")[: rng.randrange(1, 4)]
         lines = random_history(rng, rng.randrange(4, 13), rng.randrange(2, 5), values)
-        assert bool(judged(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
+        assert bool(is_checked(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
 
 
 # ---- bounds ---------------------------------------------------------------------------------------------------------
@@ -373,19 +378,23 @@ def test_hard_key_does_not_hide_a_violation_on_another() -> None:
 def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> None:
     from cluster.check import burst
 
-    for name, value in (("CROWD", -1), ("CROWD_CONFIGS_MAX", 1), ("CROWD_STEPS_MAX", 1)):
+    for name, value in (
+        ("HIGH_CONCURRENCY", -1),
+        ("HIGH_CONCURRENCY_CONFIGS_MAX", 1),
+        ("HIGH_CONCURRENCY_STEPS_MAX", 1),
+    ):
         monkeypatch.setattr(register, name, value)
     monkeypatch.setattr(burst, "BUDGET_STEPS", 1)
-    searched = 0
+    search_started = 0
     for seed in range(300):
         rng = random.Random(seed)
         lines = random_history(rng, 12, 6, list("ab"))
         expected = histories.first_inexplicable(lines)
-        cases = [judging.KeyChecker("x", build_operations(entries(lines)).by_key['"x"'], grows=False)]
+        cases = [judging.KeyChecker("x", build_operations(entries(lines)).by_key['"x"'], has_appends=False)]
         judging._run_round_robin(cases, 10_000, lambda: False)
-        searched += cases[0].patient
+        search_started += cases[0].uses_search
         assert cases[0].state == ("violated" if expected else "ok"), seed
-    assert searched > 20
+    assert search_started > 20
 
 
 def test_too_many_overlaps_give_unknown(monkeypatch: pytest.MonkeyPatch) -> None:

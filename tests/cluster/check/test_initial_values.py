@@ -23,11 +23,11 @@ from tests.cluster.check.test_witness import proves
 from tests.marks import exhaustive_except
 
 
-@pytest.fixture(params=["quick", "patient"])
+@pytest.fixture(params=["quick", "search"])
 def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Select the register checker or the depth-first search, which must agree."""
     monkeypatch.setattr(judging, "prove_linearizable", lambda operations, start: False)
-    if request.param == "patient":
+    if request.param == "search":
         monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     return str(request.param)
 
@@ -38,7 +38,7 @@ def unstated(lines: list[HistoryLine]) -> HistoryResult:
 
 def tried(lines: list[HistoryLine], value: str) -> bool:
     """Return whether a failed write of `value` was invoked before the value was first observed."""
-    ended = next(
+    returned_at = next(
         (n for n, x in enumerate(lines) if x.kind == "ok" and x.f != "write" and x.value[0] == value), len(lines)
     )
     failed = {x.process for x in lines if x.kind == "fail" and x.f == "write" and x.value == (value,)}
@@ -52,7 +52,7 @@ def tried(lines: list[HistoryLine], value: str) -> bool:
                 and outcome == "fail"
                 and line.f == "write"
                 and line.value == (value,)
-                and n < ended
+                and n < returned_at
             ):
                 return True
     return False
@@ -62,9 +62,9 @@ def expected(lines: list[HistoryLine], values: list[str]) -> tuple[str, Any]:
     if histories.linearizable(lines):
         return "linearizable" if any(line.kind == "ok" for line in lines) else "unknown", None
     possible = [value for value in values if not tried(lines, value)]
-    explaining = {value for value in possible if histories.linearizable(lines, value)}
-    if explaining:
-        return "unknown", explaining
+    valid_initial_values = {value for value in possible if histories.linearizable(lines, value)}
+    if valid_initial_values:
+        return "unknown", valid_initial_values
     return "not-linearizable", max(
         histories.first_inexplicable(lines, first) or 0 for first in (None, *possible)
     ) // 1_000

@@ -213,9 +213,9 @@ def test_verdict_and_failing_record_match_brute_force(lines: list[HistoryLine]) 
 def room(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int | None:
     """Set the number of configurations above which the burst search takes over."""
     if request.param is not None:
-        monkeypatch.setattr(register, "CROWD", -1)
-        monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", request.param)
-        monkeypatch.setattr(register, "CROWD_STEPS_MAX", 4 * request.param)
+        monkeypatch.setattr(register, "HIGH_CONCURRENCY", -1)
+        monkeypatch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", request.param)
+        monkeypatch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 4 * request.param)
     value: int | None = request.param
     return value
 
@@ -263,9 +263,9 @@ def test_indeterminate_write_stays_pending_after_a_burst(room: int | None) -> No
 def test_verdict_is_correct_at_low_limits(lines: list[HistoryLine], allowed: int) -> None:
     """With very low configuration limits, the burst search takes over and gives the same verdict."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(register, "CROWD", -1)
-        patch.setattr(register, "CROWD_CONFIGS_MAX", allowed)
-        patch.setattr(register, "CROWD_STEPS_MAX", allowed)
+        patch.setattr(register, "HIGH_CONCURRENCY", -1)
+        patch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", allowed)
+        patch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", allowed)
         checker = check(lines)
     expected = first_inexplicable(lines)
     event(checker.state)
@@ -290,8 +290,8 @@ def test_long_valid_history_passes_and_a_corrupted_read_is_found(clients: int, k
 
 def test_violation_is_reported_immediately_when_nothing_is_pending() -> None:
     checker = LiveChecker()
-    told = [checker.feed(line) for line in history(BAD["a stale read"][0])]
-    assert [violation is not None for violation in told] == [False] * 5 + [True]
+    completed_at = [checker.feed(line) for line in history(BAD["a stale read"][0])]
+    assert [violation is not None for violation in completed_at] == [False] * 5 + [True]
 
 
 def test_witness_is_the_shortest_prefix_with_times_processes_and_replicas() -> None:
@@ -329,7 +329,7 @@ def test_verdict_waits_for_pending_reads_and_names_the_earlier_record() -> None:
         9 ok     r a
     """)
     assert [checker.feed(line) for line in lines] == [None] * 5
-    assert (checker.state, checker.waiting) == ("ok", 3)
+    assert (checker.state, checker.buffered) == ("ok", 3)
     violation = checker.feed(last)
     assert violation is not None
     assert violation.at_us == 5_000

@@ -14,7 +14,7 @@ from cluster.telemetry.control import HistoryLine
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, history
 from tests.marks import exhaustive_except
 
-CROWD = (
+HIGH_CONCURRENCY = (
     "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n"
     "5 invoke w e\n5 ok w e\n6 invoke w f\n6 ok w f\n3 fail c a d"
 )
@@ -23,18 +23,18 @@ STALE_READ = "1 invoke w a\n1 ok w a\n1 invoke w b\n1 ok w b\n2 invoke r\n2 ok r
 
 def test_lost_read_does_not_block_checking_forever() -> None:
     stale = history("1 invoke w a\n1 ok w a\n9 invoke r\n2 invoke r\n2 ok r nonsense")
-    checker = LiveChecker(Bounds(lost_read_us=SECOND))
+    checker = LiveChecker(Bounds(read_timeout_us=SECOND))
     assert [checker.feed(line) for line in stale] == [None] * 5
     late = HistoryLine(3, "invoke", "write", "x", ("z",), 3 * SECOND, "n1")
     assert checker.feed(late) is not None
-    waiting = LiveChecker()
+    buffered = LiveChecker()
     for line in stale:
-        waiting.feed(line)
-    assert [violation.at_us for violation in waiting.finish()] == [5_000]
+        buffered.feed(line)
+    assert [violation.at_us for violation in buffered.finish()] == [5_000]
 
 
 def test_lost_read_that_returns_late_makes_the_key_unknown() -> None:
-    checker = LiveChecker(Bounds(lost_read_us=SECOND))
+    checker = LiveChecker(Bounds(read_timeout_us=SECOND))
     for line in history("9 invoke r\n1 invoke w a\n1 ok w a"):
         checker.feed(line)
     checker.feed(HistoryLine(2, "invoke", "write", "x", ("b",), 3 * SECOND, "n1"))
@@ -45,11 +45,11 @@ def test_lost_read_that_returns_late_makes_the_key_unknown() -> None:
 
 def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:
     crowd = concurrent_history(random.Random(3), 40, (0.2, 0.2, 0.6), list("ab"))
-    checker = LiveChecker(Bounds(waiting=30))
+    checker = LiveChecker(Bounds(buffered_records_max=30))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(register, "CROWD", -1)
-        patch.setattr(register, "CROWD_CONFIGS_MAX", 1)
-        patch.setattr(register, "CROWD_STEPS_MAX", 1)
+        patch.setattr(register, "HIGH_CONCURRENCY", -1)
+        patch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
+        patch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
         for line in crowd:
             checker.feed(line)
         assert checker.state == "unknown"
@@ -62,7 +62,7 @@ def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:
 
 
 def test_keys_beyond_the_limit_are_unknown() -> None:
-    checker = LiveChecker(Bounds(keys=2))
+    checker = LiveChecker(Bounds(keys_max=2))
     for key in ("a", "b", "c"):
         for line in history("1 invoke w v\n1 ok w v", key):
             checker.feed(line)
@@ -91,7 +91,7 @@ def test_unsettled_key_is_not_retired(open_end: str) -> None:
 
 
 def test_evicted_retired_key_is_unknown() -> None:
-    checker = LiveChecker(Bounds(resting=1))
+    checker = LiveChecker(Bounds(retired_keys_max=1))
     for key in ("a", "b"):
         for line in history("1 invoke w v\n1 ok w v", key):
             checker.feed(line)
@@ -119,13 +119,13 @@ def test_key_with_a_pending_operation_is_not_idle() -> None:
 
 def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """A burst with an indeterminate write, then a read of an unwritten value, stays buffered until the end."""
-    monkeypatch.setattr(register, "CROWD", -1)
-    monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", 1)
-    monkeypatch.setattr(register, "CROWD_STEPS_MAX", 1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY", -1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
     verdicts = []
     for answer in ("f", "nonsense"):
         checker = LiveChecker()
-        lines = history(f"{CROWD}\n4 invoke r\n4 ok r {answer}")
+        lines = history(f"{HIGH_CONCURRENCY}\n4 invoke r\n4 ok r {answer}")
         assert [checker.feed(line) for line in lines] == [None] * len(lines)
         verdicts.append(checker.forget("x"))
         assert checker.keys == 0
@@ -139,7 +139,10 @@ def test_memory_stays_bounded_over_a_long_history() -> None:
     for line in CorrectRegisters(3, 4, 2).run(4_000):
         checker.feed(line)
     histories = checker._keys.values()
-    assert all(len(key.waiting) < 50 and len(key.journal) <= 64 and len(key.space.configs) < 50 for key in histories)
+    assert all(
+        len(key.buffered) < 50 and len(key.recent_operations) <= 64 and len(key.configurations.configs) < 50
+        for key in histories
+    )
 
 
 @pytest.mark.parametrize("shares", [(1, 1, 0), (1, 1, 1), (2, 1, 4)])

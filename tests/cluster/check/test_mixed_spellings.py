@@ -10,7 +10,7 @@ from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, check_
 from cluster.check.operations import build_operations
 
 
-def judged(*operations: str) -> str:
+def is_checked(*operations: str) -> str:
     """Check sequential `f value [key]` operations of one client."""
     lines = []
     for operation in operations:
@@ -37,7 +37,7 @@ def judged(*operations: str) -> str:
 )
 def test_stringified_numbers_are_not_a_violation(wrote: str, returned: str) -> None:
     with pytest.raises(Malformed, match="use the same representation") as refused:
-        judged(f"write {wrote}", "write 7", f"read {returned}")
+        is_checked(f"write {wrote}", "write 7", f"read {returned}")
     assert refused.value.line == 5
 
 
@@ -62,9 +62,9 @@ def test_stringified_numbers_are_not_a_violation(wrote: str, returned: str) -> N
 def test_differently_spelled_value_is_not_a_violation(wrote: str, returned: str) -> None:
     for seen in (f"read {returned}", f"cas [{returned},8]"):
         with pytest.raises(Malformed, match="use the same representation") as refused:
-            judged(f"write {wrote}", seen)
+            is_checked(f"write {wrote}", seen)
         assert refused.value.line == 3
-    assert judged(f"write {wrote}", f"write {returned}", f"read {wrote}") == NOT_LINEARIZABLE
+    assert is_checked(f"write {wrote}", f"write {returned}", f"read {wrote}") == NOT_LINEARIZABLE
 
 
 @pytest.mark.parametrize(
@@ -78,26 +78,26 @@ def test_differently_spelled_value_is_not_a_violation(wrote: str, returned: str)
     ],
 )
 def test_different_value_is_a_violation(wrote: str, returned: str) -> None:
-    assert judged(f"write {wrote}", f"read {returned}") == NOT_LINEARIZABLE
+    assert is_checked(f"write {wrote}", f"read {returned}") == NOT_LINEARIZABLE
 
 
 @pytest.mark.parametrize("nothing", ['"None"', "null", '"nil"', ":undefined"])
 def test_null_word_is_not_an_unwritten_value(nothing: str) -> None:
     with pytest.raises(Malformed, match="write nil"):
-        judged("write 1", f"read {nothing}")
-    assert judged(f"write {nothing}", f"read {nothing}") == LINEARIZABLE
+        is_checked("write 1", f"read {nothing}")
+    assert is_checked(f"write {nothing}", f"read {nothing}") == LINEARIZABLE
 
 
 def test_key_as_number_and_string_does_not_hide_a_violation() -> None:
     with pytest.raises(Malformed, match='read of key "1", but line 1 has key 1'):
-        judged("write 5 1", 'read nil "1"')
+        is_checked("write 5 1", 'read nil "1"')
     for key in ('"x\\n"', '"x\u200b"', '"\u00a0x"'):
         with pytest.raises(Malformed, match='but line 1 has key "x"; use the same representation'):
-            judged('write 5 "x"', f"read nil {key}")
-    assert judged('write 5 "x"', 'write 6 "X"') == LINEARIZABLE
+            is_checked('write 5 "x"', f"read nil {key}")
+    assert is_checked('write 5 "x"', 'write 6 "X"') == LINEARIZABLE
 
 
 def test_spellings_are_distinct_if_both_were_written() -> None:
-    assert judged("write 1", 'write "1"', 'read "1"') == LINEARIZABLE
-    assert judged("write 1", 'write "1"', "read 1") == NOT_LINEARIZABLE
-    assert judged("write 1", "read 2") == NOT_LINEARIZABLE
+    assert is_checked("write 1", 'write "1"', 'read "1"') == LINEARIZABLE
+    assert is_checked("write 1", 'write "1"', "read 1") == NOT_LINEARIZABLE
+    assert is_checked("write 1", "read 2") == NOT_LINEARIZABLE

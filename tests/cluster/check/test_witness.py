@@ -52,9 +52,9 @@ def test_stale_read_witness_has_two_operations() -> None:
     )
     assert found is not None
     assert [words(shown.operation) for shown in found.shown] == ['write "b" at n3', 'read "a" at n1']
-    assert (found.key, found.before, found.left_out) == ('"x"', '"a"', 5)
+    assert (found.key, found.value_before, found.omitted) == ('"x"', '"a"', 5)
     culprit = found.shown[-1]
-    assert (culprit.culprit, culprit.could_see) == (True, ('"b"', '"open"'))
+    assert (culprit.culprit, culprit.possible_values) == (True, ('"b"', '"open"'))
     assert culprit.operation.node == "n1"
 
 
@@ -85,7 +85,7 @@ def test_witness_starts_from_a_possible_value() -> None:
         )
     )
     assert found is not None
-    assert (found.before, [words(shown.operation) for shown in found.shown]) == (
+    assert (found.value_before, [words(shown.operation) for shown in found.shown]) == (
         '"b"',
         ['write "c" at n2', 'read "b" at n3'],
     )
@@ -114,7 +114,7 @@ def test_witness_states_its_reason(kind: str) -> None:
 def proves(found: Witness) -> bool:
     """Return whether the operations shown are non-linearizable by themselves."""
     shown = [entry.operation for entry in found.shown if entry.operation.outcome != "fail"]
-    return LinearizationSearch(LinearizationGraph(shown), found.before).advance(100_000) is False
+    return LinearizationSearch(LinearizationGraph(shown), found.value_before).advance(100_000) is False
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([100, 400], [100]))
@@ -127,10 +127,11 @@ def test_witness_is_non_linearizable_by_itself(seeds: int) -> None:
         if found is not None:
             assert proves(found), seed
             culprit = next(entry for entry in found.shown if entry.culprit).operation
-            could_see = next(entry.could_see for entry in found.shown if entry.culprit)
-            assert could_see is None or (culprit.value if culprit.f == "read" else culprit.expect) not in could_see, (
-                seed
-            )
+            possible_values = next(entry.possible_values for entry in found.shown if entry.culprit)
+            assert (
+                possible_values is None
+                or (culprit.value if culprit.f == "read" else culprit.expect) not in possible_values
+            ), seed
             sizes.append(len(found.shown))
     assert len(sizes) > seeds // 2
     assert sum(sizes) / len(sizes) < 4

@@ -167,7 +167,7 @@ def test_another_users_runtime_directory_is_left_alone(
 
 
 def test_no_usable_location_lists_each_with_a_remedy(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rundir, "_places", lambda: [Path("/proc/faultline"), Path(f"/tmp/{'x' * 90}")])
+    monkeypatch.setattr(rundir, "_default_bases", lambda: [Path("/proc/faultline"), Path(f"/tmp/{'x' * 90}")])
     with pytest.raises(
         EnvironmentFailed, match=r"cannot create /proc/faultline.*too long.*set XDG_RUNTIME_DIR to a short path"
     ):

@@ -32,7 +32,7 @@ def test_code_page_is_rejected_with_line_and_byte() -> None:
 
 
 def test_lenient_mode_returns_legacy_bytes_and_the_encoding_name() -> None:
-    text = decode_text("Gr\xf6\xdfe\n".encode("cp1252"), strays=True)
+    text = decode_text("Gr\xf6\xdfe\n".encode("cp1252"), keep_invalid=True)
     assert text.encode(errors="surrogateescape") == "Gr\xf6\xdfe\n".encode("cp1252")
     assert describe_undecodable_byte(text) == "not UTF-8 text (byte 0xf6): save the file as UTF-8"
     assert describe_undecodable_byte(TEXT) == ""

@@ -87,7 +87,7 @@ class Bench:
         self.client = Client(spec, group)
         self.link, self.route = FakeLink(), FakeRouter(*replies)
         self.client._link = cast(SupervisorLink, self.link)
-        self.client._route = self.client._operator_route = cast(Router, self.route)
+        self.client._router = self.client._operator_router = cast(Router, self.route)
         self.client._kv = cast(KeyValueClient, FakeWriter(self.route))
         self.client._operator_client._route = cast(Router, self.route)
 
@@ -219,15 +219,15 @@ async def test_loss_check_scans_the_clients_own_slots() -> None:
 
 
 async def test_loss_check_reports_an_unreadable_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
+    monkeypatch.setattr(client_module, "_SCAN_RETRY_DELAY_S", 0.0)
     bench = Bench(UNKNOWN)
     bench.client._acknowledged.acknowledge("slot", 5)
     assert await bench.answered(CountAcked(9)) == AckedCountResult(9, 1, 0, (), complete=False)
-    assert len(bench.route.asked) == client_module._COUNT_TRIES
+    assert len(bench.route.asked) == client_module._SCAN_ATTEMPTS
 
 
 async def test_loss_check_retries_during_an_election(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
+    monkeypatch.setattr(client_module, "_SCAN_RETRY_DELAY_S", 0.0)
     bench = Bench(REFUSED, REFUSED, Reply("ok"))
     assert await bench.answered(CountAcked(9)) == AckedCountResult(9, 0, 0, (), complete=True)
 
@@ -262,7 +262,7 @@ async def test_operator_request_is_executed(order: RunOnce, reply: Reply, outcom
 @pytest.mark.parametrize("verb", ["put", "get"])
 async def test_operator_request_is_retried_until_it_completes(verb: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Retries outlast dead nodes, an election and a lost response, and the write is still applied only once."""
-    monkeypatch.setattr(kv_module, "_PAUSE_US", 0)
+    monkeypatch.setattr(kv_module, "_RETRY_DELAY_US", 0)
     bench = Bench(*[Reply("fail", error="no connection")] * 30, UNKNOWN, REFUSED, Reply("ok", value="v", revision=7))
     answer = await bench.answered(RunOnce(1, verb, "k", "v", "linearizable", 60 * SECOND))
     assert isinstance(answer, RunOnceResult)

@@ -102,7 +102,7 @@ async def test_cancelled_request_leaves_no_state(shop: FakeNode, client: Connect
     with pytest.raises(asyncio.CancelledError):
         await asked
     assert client._node_connection is not None
-    assert client._node_connection.waiting == {}
+    assert client._node_connection.pending == {}
 
 
 # ---- the node's side

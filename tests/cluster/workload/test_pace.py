@@ -11,13 +11,13 @@ from cluster.workload.pace import CATCH_UP_OPERATIONS, Pace
 
 
 def _waits(pace: Pace, *times_s: float) -> list[float | None]:
-    return [None if (wait := pace._seconds_until_turn(now)) is None else round(wait, 6) for now in times_s]
+    return [None if (wait := pace._reserve_next_start(now)) is None else round(wait, 6) for now in times_s]
 
 
 def test_operations_are_spaced_by_the_rate() -> None:
     pace = Pace(10.0)
-    pace._seconds_until_turn(100.0)  # in step from here on
-    due = [100.0 + (pace._seconds_until_turn(100.0) or 0.0) for _ in range(5)]
+    pace._reserve_next_start(100.0)  # in step from here on
+    due = [100.0 + (pace._reserve_next_start(100.0) or 0.0) for _ in range(5)]
     assert [round(after - before, 6) for before, after in pairwise(due)] == [0.1] * 4
 
 

@@ -21,11 +21,11 @@ from tui.state import UiState
 
 
 def seated(
-    view: ClusterView | None = None, *, observer: bool = False, asks: bool = True
+    view: ClusterView | None = None, *, observer: bool = False, interactive: bool = True
 ) -> tuple[LineClient, FakeSession]:
     session = FakeSession(observer=observer)
     store = Store(view or views.healthy(), UiState(observer=observer), seat=session.name)
-    return LineClient(cast("LiveSession", session), store, asks=asks), session
+    return LineClient(cast("LiveSession", session), store, interactive=interactive), session
 
 
 async def given(seat: LineClient, *lines: str) -> None:
@@ -65,7 +65,7 @@ async def test_data_loss_needs_the_name_typed_out() -> None:
 
 
 async def test_piped_commands_run_without_confirmation() -> None:
-    seat, session = seated(asks=False)
+    seat, session = seated(interactive=False)
     await given(seat, "disk all hang", "heal")
     assert session.submitted == ["disk n1,n2,n3,n4,n5 hang", "heal"]
 
@@ -74,15 +74,15 @@ async def test_piped_commands_run_without_confirmation() -> None:
     ("line", "ok", "code"), [("heal", True, GOOD), ("heal 7", False, UNKNOWN), ("hael everything", False, USAGE)]
 )
 async def test_piped_script_exits_after_its_last_response_with_its_status(line: str, ok: bool, code: int) -> None:
-    seat, session = seated(asks=False)
+    seat, session = seated(interactive=False)
     await given(seat, line)
     seat.handle_eof()
     if session.submitted:
-        assert not seat.left.is_set()
+        assert not seat.finished.is_set()
         session.emit(CommandDone(views.NOW, session.name, 1, line, ok, "none is in force"))
         session.end()
         await seat.receive_events()
-    assert seat.left.is_set()
+    assert seat.finished.is_set()
     assert seat.exit_code() == code
 
 
@@ -99,18 +99,18 @@ async def test_observer_can_query_but_not_send_commands(capsys: pytest.CaptureFi
 async def test_stopping_the_lab_needs_two_consecutive_quits() -> None:
     seat, _ = seated()
     await given(seat, "quit", "nodes", "quit")
-    assert not seat.left.is_set()
+    assert not seat.finished.is_set()
     await given(seat, "quit")
-    assert seat.left.is_set()
+    assert seat.finished.is_set()
     assert seat.exit_code() == GOOD
 
 
 async def test_ctrl_c_leaves_as_quit_does_and_counts_as_an_interrupt() -> None:
     seat, _ = seated()
     seat.handle_interrupt()
-    assert not seat.left.is_set()
+    assert not seat.finished.is_set()
     seat.handle_interrupt()
-    assert seat.left.is_set()
+    assert seat.finished.is_set()
     assert seat.exit_code() == INTERRUPTED
 
 
@@ -119,7 +119,7 @@ async def test_exit_code_is_the_checkers_verdict() -> None:
     session.emit(LabClosed(views.NOW, True, "the last operator left"))
     session.end()
     await seat.receive_events()
-    assert seat.left.is_set()
+    assert seat.finished.is_set()
     assert seat.exit_code() == VIOLATION
 
 

@@ -25,7 +25,7 @@ EVENTS: list[Row] = [
 
 
 def at_home(app: FaultlineApp, home: Path) -> None:
-    app._system_clipboard._home = home
+    app._system_clipboard._state_dir = home
 
 
 async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_path: Path) -> None:

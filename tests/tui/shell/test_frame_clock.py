@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from tests.tui.virtual_time import VirtualTime
-from tui.shell.frame_clock import FPS, FPS_COUNTING, FPS_INPUT, FPS_UNFOCUSED, KEY_ANSWER_WINDOW_S, FrameClock
+from tui.shell.frame_clock import FPS, FPS_COUNTERS, FPS_INPUT, FPS_UNFOCUSED, KEY_RESULT_WINDOW_S, FrameClock
 
 
 @pytest.fixture
@@ -41,7 +41,7 @@ def test_counter_updates_are_throttled_without_delaying_events(time: VirtualTime
     for _ in range(1000):
         frames.request(counting=True)
         time.run_s(0.001)
-    assert FPS_COUNTING - 1 <= len(painted) <= FPS_COUNTING + 1
+    assert FPS_COUNTERS - 1 <= len(painted) <= FPS_COUNTERS + 1
     time.run_s(1)
     frames.request()
     frames.request(counting=True)
@@ -111,7 +111,7 @@ def test_event_without_a_key_press_uses_the_normal_rate(time: VirtualTime) -> No
     painted: list[float] = []
     frames = clock(time, painted)
     frames.request(by_hand=True)
-    time.run_s(KEY_ANSWER_WINDOW_S + 0.001)
+    time.run_s(KEY_RESULT_WINDOW_S + 0.001)
     for _ in range(1000):
         frames.request_for_response()
         time.run_s(0.001)

@@ -46,9 +46,9 @@ def test_title_is_written_on_change_and_restored() -> None:
     store.listen(title.refresh)
     store.note(last=StatusText("crash n2"))
     assert written == [], "the terminal is not ours yet"
-    title.take()
+    title.activate()
     store.note(last=StatusText("crash n3"))
     store.note(presenting=True)
-    title.give_back()
+    title.restore()
     store.note(presenting=False)
     assert written == [PUSH_TITLE, "\x1b]2;faultline: leader n3\x07", "\x1b]2;faultline\x07", POP_TITLE]

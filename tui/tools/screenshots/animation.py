@@ -88,10 +88,10 @@ class TerminalRecording(NamedTuple):
 
 
 def record(
-    arguments: Sequence[str], size: tuple[int, int], acts: Sequence[TypedKeys], seconds: float
+    arguments: Sequence[str], size: tuple[int, int], keystrokes: Sequence[TypedKeys], seconds: float
 ) -> TerminalRecording:
-    """Run `faultline ARGUMENTS` in a terminal, type `acts`, and quit `seconds` after the first leader appears."""
-    presses = sorted((act.at_s + place * act.every_s, key) for act in acts for place, key in enumerate(act.keys))
+    """Run `faultline ARGUMENTS` in a terminal, type `keystrokes`, and quit `seconds` after the first leader appears."""
+    presses = sorted((act.at_s + place * act.every_s, key) for act in keystrokes for place, key in enumerate(act.keys))
     program, terminal = _start_in_terminal(arguments, size)
     began = time.monotonic()
     chunks: list[tuple[float, bytes]] = []
@@ -169,17 +169,17 @@ def bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
     return joined
 
 
-def frames(tape: TerminalRecording) -> Iterator[tuple[Any, int]]:
+def frames(recording: TerminalRecording) -> Iterator[tuple[Any, int]]:
     """Yield (image, duration in ms) for each frame. Identical consecutive frames are merged."""
     pyte = require_package("pyte")
-    screen = pyte.Screen(*tape.size)
+    screen = pyte.Screen(*recording.size)
     stream = pyte.ByteStream(screen)
-    painter = _CellPainter(*tape.size)
-    waiting = bursts(tape.chunks)
-    end_s = tape.chunks[-1][0] if tape.chunks else 0.0
+    painter = _CellPainter(*recording.size)
+    waiting = bursts(recording.chunks)
+    end_s = recording.chunks[-1][0] if recording.chunks else 0.0
     shown = None
     held_ms = 0
-    for number in range(int(tape.leader_s * FPS) + SETTLE_FRAMES, int(end_s * FPS) + 1):
+    for number in range(int(recording.leader_s * FPS) + SETTLE_FRAMES, int(end_s * FPS) + 1):
         while waiting and waiting[0][0] <= number / FPS:
             stream.feed(_INVISIBLE.sub(b"", waiting.pop(0)[1]))
         if painter.draw(screen) and shown is not None:
@@ -191,9 +191,9 @@ def frames(tape: TerminalRecording) -> Iterator[tuple[Any, int]]:
         yield shown, held_ms + round(1_000 * HOLD_S)
 
 
-def write_gif(tape: TerminalRecording, path: Path) -> None:
+def write_gif(recording: TerminalRecording, path: Path) -> None:
     """Write the recording, from the first leader onwards, as a GIF with one palette for all frames."""
-    rendered = list(frames(tape))
+    rendered = list(frames(recording))
     if not rendered:
         raise EnvironmentFailed("cannot write the GIF: the recording has no frames")
     palette = _build_palette([image for image, _ in rendered])

@@ -67,11 +67,11 @@ async def capture_dashboard(
         for key in keys:
             await pilot.press(key)
             await wait_until_painted(app, pilot)
-        picture = Screenshot(_svg(app, title), render_text(app))
+        screenshot = Screenshot(_svg(app, title), render_text(app))
         await session.close()
     if app.complaints:
         raise AssertionError(app.complaints[0])
-    return picture
+    return screenshot
 
 
 async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:

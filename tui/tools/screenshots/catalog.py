@@ -32,16 +32,16 @@ class Shot(NamedTuple):
 
     Attributes:
         run: The name of the `Run`.
-        wanted: The condition to wait for.
-        later_us: The delay between the condition first holding and the capture.
+        condition: The state of the cluster to wait for.
+        delay_us: The delay between the condition first holding and the capture.
         keys: The keys to press before the capture.
     """
 
     name: str
     run: str
     size: tuple[int, int]
-    wanted: Condition
-    later_us: Micros = 0
+    condition: Condition
+    delay_us: Micros = 0
     keys: tuple[str, ...] = ()
 
 
@@ -84,7 +84,7 @@ RUNS = (
 SHOTS = (
     Shot("healthy", "calm", MEDIUM, conditions.healthy),
     Shot("cut", "cut", MEDIUM, conditions.stale_leader),
-    Shot("raft", "cut", MEDIUM, conditions.doomed_entries, SECOND // 2, ("2",)),
+    Shot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
     Shot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
     Shot("faults", "faults", MEDIUM, conditions.many_faults, SECOND, ("6",)),
     Shot("small", "cut", SMALL, conditions.stale_leader),
@@ -138,7 +138,7 @@ class Animation(NamedTuple):
     name: str
     arguments: tuple[str, ...]
     size: tuple[int, int]
-    acts: tuple[TypedKeys, ...]
+    keystrokes: tuple[TypedKeys, ...]
     seconds: float
 
 

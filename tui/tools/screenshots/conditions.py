@@ -18,8 +18,8 @@ from tui.widgets.drawing.node_glyphs import states_of
 Condition = Callable[[ClusterView], bool]
 
 
-def view_when(events: Iterable[Event], wanted: Condition, later_us: Micros = 0) -> ClusterView | None:
-    """Return the view `later_us` after `wanted` first holds, or None if it never holds.
+def view_when(events: Iterable[Event], condition: Condition, delay_us: Micros = 0) -> ClusterView | None:
+    """Return the view `delay_us` after `condition` first holds, or None if it never holds.
 
     If the recording ends during the delay, return its last view.
     """
@@ -29,8 +29,8 @@ def view_when(events: Iterable[Event], wanted: Condition, later_us: Micros = 0) 
         if until_us >= 0 and event.at_us > until_us:
             return view
         view = fold(view, event)
-        if until_us < 0 and wanted(view):
-            until_us = view.now_us + later_us
+        if until_us < 0 and condition(view):
+            until_us = view.now_us + delay_us
     return view if until_us >= 0 else None
 
 
@@ -45,7 +45,7 @@ def stale_leader(view: ClusterView) -> bool:
     return {"leader", "stale", "paused"} <= set(states_of(view).values())
 
 
-def doomed_entries(view: ClusterView) -> bool:
+def has_conflicting_entries(view: ClusterView) -> bool:
     """Check for a partition in which a new leader has committed an entry of its own term."""
     leader = max(
         (n.state for n in view.nodes.values() if n.state and n.state.role == "leader"),

@@ -66,8 +66,8 @@ def require_package(name: str) -> ModuleType:
         raise EnvironmentFailed(f"screenshots need the development packages ({name}: {error}): {remedy}") from error
 
 
-def render_svg(screen: RenderableType, size: tuple[int, int], title: str, ground: str, writing: str) -> str:
-    """Render a screen as an SVG window. `ground` and `writing` are the background and text colours, as `#rrggbb`."""
+def render_svg(screen: RenderableType, size: tuple[int, int], title: str, background: str, foreground: str) -> str:
+    """Render a screen as an SVG window. The colours are given as `#rrggbb`."""
     width, height = size
     console = Console(
         width=width,
@@ -80,14 +80,14 @@ def render_svg(screen: RenderableType, size: tuple[int, int], title: str, ground
         safe_box=False,
     )
     console.print(screen)
-    back = Color.parse(ground).get_truecolor()
-    fore = Color.parse(writing).get_truecolor()
+    back = Color.parse(background).get_truecolor()
+    fore = Color.parse(foreground).get_truecolor()
     theme = TerminalTheme(back, fore, [back] * 8)
     svg = console.export_svg(
         title=escape_line(title), theme=theme, code_format=_FORMAT, font_aspect_ratio=_CELL_ASPECT, unique_id="fl"
     )
     # The window already has this background. Cells that repeat it would leave hairlines between them.
-    return re.sub(rf'<rect fill="{ground}" x=[^>]*/>', "", svg)
+    return re.sub(rf'<rect fill="{background}" x=[^>]*/>', "", svg)
 
 
 def write(svg: str, columns: int, path: Path) -> None:

@@ -45,9 +45,9 @@ def test_split_view_needs_one_membership_view_per_side() -> None:
     assert not conditions.split_view(sample.healthy())
 
 
-def test_doomed_entries_wait_for_the_new_leaders_own_commit() -> None:
-    assert conditions.doomed_entries(sample.split_brain())
-    assert not conditions.doomed_entries(sample.healthy())
+def test_has_conflicting_entries_wait_for_the_new_leaders_own_commit() -> None:
+    assert conditions.has_conflicting_entries(sample.split_brain())
+    assert not conditions.has_conflicting_entries(sample.healthy())
 
 
 def test_every_script_parses_and_every_screenshot_has_a_run() -> None:
