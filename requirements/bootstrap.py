@@ -273,7 +273,7 @@ def prepare(env: Environment, requested_python: str) -> None:
         if left_out:
             env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
             names = ", ".join(left_out)
-            log_status(f"no locked wheel of {names} for this platform; continuing without (see ./faultline doctor)")
+            log_status(f"no locked wheel of {names} for this platform; not installed (see ./faultline doctor)")
         env.made_with.write_text(f"{requested_python}\n")
         # The development requirements include the runtime requirements.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):

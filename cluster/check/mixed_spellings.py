@@ -33,7 +33,7 @@ def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
     for key, operations in by_key.items():
         first = names.setdefault(_visible_text(key), operations[0])
         if first.key != key:
-            problem = f"{operations[0].name} of key {key}, but line {first.line} has key {first.key}"
+            problem = f"this {operations[0].name} has key {key}, but line {first.line} has key {first.key}"
             raise Malformed(operations[0].line, problem + _spelling_advice(key, first.key))
         if not any(o.f == "append" for o in operations):
             _reject_mixed_values(operations)

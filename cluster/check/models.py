@@ -122,7 +122,9 @@ def _normalize_appended_values(operations: list[Operation]) -> None:
             if value is not None and value[0] != opening:
                 expected_type = "a list" if is_list else "text"
                 raise Malformed(
-                    operation.line, f"{operation.name} of {value}, but appends to this key require {expected_type}"
+                    operation.line,
+                    f"invalid {operation.name} value {value}: expected {expected_type}, "
+                    "because this key has append operations",
                 )
         operation.value = None if operation.value in EMPTY else operation.value
         operation.expect = None if operation.expect in EMPTY else operation.expect

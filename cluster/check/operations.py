@@ -171,11 +171,12 @@ def _select_model(entries: Iterable[HistoryEntry], model: str) -> str:
         unsupported = next(entry for entry in entries if entry.process is not None and entry.f not in known)
         hint = ""
         if unsupported.f == "txn":
-            hint = "; transactions are not supported: use Elle"
+            hint = "; to check transactions, use Elle"
         elif not str(unsupported.process).isdecimal():
-            hint = f"; {unsupported.process} is treated as a client, like every process except `nemesis`"
+            hint = f"; if process {unsupported.process!r} injects faults, rename it to `nemesis`"
         raise Malformed(
-            unsupported.line, f"model {model} has no operation {unsupported.f} (it has {', '.join(known)}){hint}"
+            unsupported.line,
+            f"model {model} does not support operation {unsupported.f!r} (supported: {', '.join(known)}){hint}",
         )
     return model
 
@@ -210,10 +211,12 @@ class _OperationBuilder:
             self._open_operations[process] = self._invoked_operation(entry)
             return
         if known is None:
-            raise Malformed(entry.line, f"{entry.kind} by process {process}, which has no pending operation")
+            raise Malformed(entry.line, f"unexpected `{entry.kind}` record: process {process} has no pending operation")
         if known.name != entry.f:
             raise Malformed(
-                entry.line, f"{entry.kind} of {entry.f} by process {process}, whose pending operation is a {known.name}"
+                entry.line,
+                f"unexpected `{entry.kind}` record for {entry.f}: "
+                f"the pending operation of process {process} is {known.name}",
             )
         del self._open_operations[process]
         self._record_completion(known, entry)
@@ -248,13 +251,13 @@ class _OperationBuilder:
         )
         if f == "cas":
             if not isinstance(value, tuple) or len(value) != 2:
-                raise Malformed(entry.line, f"cas of {_text(value)}: expected [expected new]")
+                raise Malformed(entry.line, f"invalid cas value {_text(value)}: it must be a pair, [expected new]")
             operation.expect = _text(value[0])
             operation.value = _text(value[1])
         elif f in ("write", "append"):
             operation.value = _text(value)
             if operation.value is None:
-                raise Malformed(entry.line, f"{entry.f} without a value{_misnamed_value_hint(value)}")
+                raise Malformed(entry.line, f"this {entry.f} has no value{_misnamed_value_hint(value)}")
         self.count += 1
         self.by_key.setdefault(operation.key, []).append(operation)
         return operation
@@ -269,7 +272,7 @@ class _OperationBuilder:
         if entry.key is not None and self._key_name(entry.key) != operation.key:
             raise Malformed(
                 entry.line,
-                f"{entry.f} of key {_text(entry.key)}, "
+                f"this {entry.f} completes with key {_text(entry.key)}, "
                 f"but it was invoked on line {operation.line} with key {operation.key}",
             )
         if entry.kind == "ok":
@@ -288,7 +291,8 @@ class _OperationBuilder:
         ):
             raise Malformed(
                 entry.line,
-                f"{entry.f} of key {_text(key)}, but it was invoked on line {operation.line} with key {operation.key}",
+                f"this {entry.f} completes with key {_text(key)}, "
+                f"but it was invoked on line {operation.line} with key {operation.key}",
             )
         if operation.f == "read":
             operation.value = _text(value)

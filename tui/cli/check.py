@@ -81,9 +81,9 @@ If your log has one record per operation, with start and end times, split it wit
      {type: (if .status == 200 then "ok" else "info" end), time: .end})
   ' LOG | faultline check -
 
-Initial values are unknown, except in a lab recording, which starts empty. If the verdict depends on one, the verdict is
-"unknown" and the report names the value to pass: a number (--initial 0), a quoted string (--initial '"a"'), or nil
-for an absent key.
+Initial values are unknown, except in a lab recording, which starts empty. If the result depends on an initial value,
+the verdict is "unknown" and the report suggests a value for --initial: a number (--initial 0), a quoted string
+(--initial '"a"'), or nil for an absent key.
 
 \b
 Exit codes (with several histories, 1 takes precedence, then 2, then 3):
@@ -121,7 +121,10 @@ Exit codes (with several histories, 1 takes precedence, then 2, then 3):
     help="Initial value of every key: 0, '\"text\"' or nil.  [default: unknown]",
 )
 @click.option(
-    "--json", "as_json", is_flag=True, help="Print the report as JSON; for several histories, {verdict, histories}."
+    "--json",
+    "as_json",
+    is_flag=True,
+    help="Print the report as JSON. Several histories give one document with `verdict` and `histories`.",
 )
 def command(
     histories: tuple[str, ...], model: str | None, name: str | None, steps: int, initial: str | None, as_json: bool

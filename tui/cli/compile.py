@@ -27,7 +27,8 @@ def command(remove_modules: bool, as_json: bool) -> int:
     Compiling is optional and roughly halves simulation time. The compiled modules are used only after test seeds give
     identical results with and without them. If the sources change, faultline runs from source until you compile again.
 
-    Requires a C compiler and the Python headers, and outside a checkout the 'native' extra.
+    Requires a C compiler and the Python headers. If faultline was installed as a package, it also requires the
+    'native' extra.
     """
     from tui.tools.compiler import compile_modules, remove
 

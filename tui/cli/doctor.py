@@ -97,11 +97,11 @@ def _check_compiled_modules() -> Finding:
         case native.USED:
             return Finding("hot path", "ok", f"{len(native.MODULES)} modules compiled")
         case native.STALE:
-            detail = "not used: compiled from other sources or for another Python"
+            detail = "compiled modules not used: the sources or the Python version have changed"
             return Finding("hot path", "note", detail, "run faultline compile again")
         case native.OFF:
             return Finding("hot path", "note", f"compiled modules are disabled by {native.ENV_VAR}=0")
-    return Finding("hot path", "note", "not compiled", "optional: faultline compile halves simulation time")
+    return Finding("hot path", "note", "not compiled", "optional: run faultline compile to halve simulation time")
 
 
 def _check_loopback() -> Finding:
@@ -131,7 +131,9 @@ def _check_process_limit() -> Finding:
     soft, _ = resource.getrlimit(resource.RLIMIT_NPROC)
     shown = "unlimited" if soft == resource.RLIM_INFINITY else str(soft)
     good = soft == resource.RLIM_INFINITY or soft >= 256
-    return Finding("processes", "ok" if good else "note", shown, "" if good else "50 nodes need ulimit -u 256 or more")
+    return Finding(
+        "processes", "ok" if good else "note", shown, "" if good else "to run 50 nodes, raise the limit: ulimit -u 256"
+    )
 
 
 def _check_disk() -> Finding:
@@ -190,7 +192,7 @@ def _check_terminal() -> Finding:
             "terminal",
             "note",
             "standard output is not a terminal",
-            "the dashboard needs a terminal; --headless does not",
+            "run in a terminal to use the dashboard, or use --headless",
         )
     size = shutil.get_terminal_size()
     colours = (
@@ -198,7 +200,12 @@ def _check_terminal() -> Finding:
     )
     small = size.columns < 80 or size.lines < 24
     detail = f"{size.columns}x{size.lines}, {colours}, encoding {sys.stdout.encoding}"
-    return Finding("terminal", "note" if small else "ok", detail, "the dashboard needs at least 80x24" if small else "")
+    return Finding(
+        "terminal",
+        "note" if small else "ok",
+        detail,
+        "enlarge the terminal: the dashboard works best at 80x24 or more" if small else "",
+    )
 
 
 def _check_program(program: str, purpose: str) -> Finding:

@@ -240,17 +240,18 @@ def _saved_choices(home: Path | None) -> dict[str, object]:
 
 def save_choice(config: Config, home: Path | None, name: str, value: str) -> str:
     """Save a choice for later sessions, unless another source overrides it. Return the message for the user."""
+    changed = f"{name} set to {value}"
     current = config.values.get(name)
     if current is not None and not current.chosen:
         source = "the command line" if current.source == "option" else current.source
-        return f"{name} {value} (this session only: {source} sets {current.text})"
+        return f"{changed} for this session; not saved, because {source} sets it to {current.text}"
     if home is None:
-        return f"{name} {value} (this session only)"
+        return f"{changed} for this session"
     try:
         _save_choice(home, name, value)
     except OSError as error:
-        return f"{name} {value} (this session only: {home / CHOICES_NAME}: {error.strerror})"
-    return f"{name} {value} (saved)"
+        return f"{changed} for this session; cannot save it in {home / CHOICES_NAME}: {error.strerror}"
+    return f"{changed} and saved"
 
 
 def save_history(home: Path | None, saved_history: Sequence[str], lines: Sequence[str]) -> None:

@@ -118,7 +118,7 @@ ACTIONS = (
         shown="Y",
         group="tool",
         label="Copy pane",
-        about="Copy the focused pane (`:copy screen` copies the screen). Or drag to select and press ctrl+c.",
+        about="Copy the focused pane. `:copy screen` copies the screen, and ctrl+c copies a mouse selection.",
         keywords="copy a pane to the clipboard",
     ),
     Action(
@@ -128,7 +128,7 @@ ACTIONS = (
         shown="T",
         group="tool",
         label="Theme",
-        about="Choose a color theme, with a live preview. esc cancels.",
+        about="Choose a color theme, with a live preview. Press esc to cancel.",
         keywords="change the colors",
     ),
     Action(
@@ -138,7 +138,7 @@ ACTIONS = (
         shown="B",
         group="tool",
         label="Present",
-        about="Toggle presentation mode: one pane, framed narration, recent keys, and no seed, PID, path or user name.",
+        about="Toggle presentation mode, which shows one pane and recent keys, and hides private details.",
         keywords="present to an audience",
     ),
     Action(

@@ -69,7 +69,7 @@ class Clipboard:
         except (OSError, ValueError) as error:
             failure = str(error)
         if failure:
-            raise EnvironmentFailed(f"clipboard = {command!r}: {failure}{saved}")
+            raise EnvironmentFailed(f"clipboard command {command!r} failed: {failure}{saved}")
         self._dashboard.say(f"copied {describe_length(text)}{saved}")
 
     def _save_copy(self, text: str) -> str:

@@ -238,10 +238,8 @@ def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
 def _close_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
     """Pop the collection that the closing bracket `token` ends, and return its value."""
     if not stack or _CLOSER.get(stack[-1].kind) != token:
-        expected = (
-            f" where {_CLOSER.get(stack[-1].kind) or f'a value after {stack[-1].tag}'} is expected" if stack else ""
-        )
-        raise EdnError(line, f"{token}{expected}")
+        expected = f", expected {_CLOSER.get(stack[-1].kind) or f'a value after {stack[-1].tag}'}" if stack else ""
+        raise EdnError(line, f"unexpected {token}{expected}")
     opened = stack.pop()
     if opened.kind == "#{":
         return EdnSet(tuple(sorted(edn_text(item) for item in opened.items)))

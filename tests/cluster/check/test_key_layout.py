@@ -64,10 +64,19 @@ def test_completion_without_a_key_uses_that_of_its_invocation() -> None:
     [
         ([asked(0, "read", "[7 nil]"), asked(1, "read", "nil")], r"value nil is not a \[key value\] pair.* line 1"),
         ([asked(0, "read", "nil", ", :key 7"), asked(1, "read", "nil")], "read has no key.* line 1"),
-        ([asked(0, "read", "[7 nil]"), ok(0, "read", "[8 1]")], "read of key 8, .* line 1 with key 7"),
-        ([asked(0, "write", "1", ", :key 7"), ok(0, "write", "1", ", :key 8")], "write of key 8, .* line 1 with key 7"),
-        ([asked(0, "write", '["x" 1]'), ok(0, "write", '["x " 1]')], 'write of key "x ", .* line 1 with key "x"'),
-        ([asked(0, "cas", '["x" [1 2]]'), ok(0, "cas", '["y" [1 2]]')], 'cas of key "y", .* line 1 with key "x"'),
+        ([asked(0, "read", "[7 nil]"), ok(0, "read", "[8 1]")], "read completes with key 8, .* line 1 with key 7"),
+        (
+            [asked(0, "write", "1", ", :key 7"), ok(0, "write", "1", ", :key 8")],
+            "write completes with key 8, .* line 1 with key 7",
+        ),
+        (
+            [asked(0, "write", '["x" 1]'), ok(0, "write", '["x " 1]')],
+            'write completes with key "x ", .* line 1 with key "x"',
+        ),
+        (
+            [asked(0, "cas", '["x" [1 2]]'), ok(0, "cas", '["y" [1 2]]')],
+            'cas completes with key "y", .* line 1 with key "x"',
+        ),
         ([asked(0, "read", "[7 nil]"), ok(0, "read", "[7 1,5]")], r"value \[7 1 5\] is not a \[key value\]"),
         ([asked(0, "cas", "[7 1 2]"), asked(1, "write", "[7 1,5]")], r"value \[7 1 5\] is not a \[key value\]"),
     ],

@@ -89,7 +89,7 @@ def test_null_word_is_not_an_unwritten_value(nothing: str) -> None:
 
 
 def test_key_as_number_and_string_does_not_hide_a_violation() -> None:
-    with pytest.raises(Malformed, match='read of key "1", but line 1 has key 1'):
+    with pytest.raises(Malformed, match='this read has key "1", but line 1 has key 1'):
         is_checked("write 5 1", 'read nil "1"')
     for key in ('"x\\n"', '"x\u200b"', '"\u00a0x"'):
         with pytest.raises(Malformed, match='but line 1 has key "x"; use the same representation'):

@@ -194,14 +194,17 @@ MALFORMED = {
         ("invoke", "1", "write", 1),
         ("invoke", "1", "read", None),
     ],
-    "ok by process 2, which has no pending operation": [("invoke", "1", "write", 1), ("ok", "2", "write", 1)],
-    "ok of read by process 1, whose pending operation is a write": [
+    "unexpected `ok` record: process 2 has no pending operation": [
+        ("invoke", "1", "write", 1),
+        ("ok", "2", "write", 1),
+    ],
+    "unexpected `ok` record for read: the pending operation of process 1 is write": [
         ("invoke", "1", "write", 1),
         ("ok", "1", "read", 1),
     ],
-    "cas of 1: expected [expected new]": [("invoke", "9", "read", None), ("invoke", "1", "cas", 1)],
-    "write without a value": [("invoke", "9", "read", None), ("invoke", "1", "write", None)],
-    "model kv has no operation txn": [("invoke", "9", "read", None), ("invoke", "1", "txn", 1)],
+    "invalid cas value 1: it must be a pair": [("invoke", "9", "read", None), ("invoke", "1", "cas", 1)],
+    "this write has no value": [("invoke", "9", "read", None), ("invoke", "1", "write", None)],
+    "model kv does not support operation 'txn'": [("invoke", "9", "read", None), ("invoke", "1", "txn", 1)],
 }
 
 
@@ -218,7 +221,7 @@ def test_duplicate_index_is_rejected() -> None:
 
 
 def test_operation_outside_the_model_is_rejected() -> None:
-    with pytest.raises(Malformed, match="model register has no operation append"):
+    with pytest.raises(Malformed, match="model register does not support operation 'append'"):
         operations_of_entries([entry(1, "invoke", "1", "append", "a")], "register")
 
 

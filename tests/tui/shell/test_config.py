@@ -107,13 +107,13 @@ def test_invalid_variable_is_ignored_with_a_warning() -> None:
 
 def test_choice_is_saved_unless_another_source_overrides_it(tmp_path: Path) -> None:
     free = load_config({}, {}, None, tmp_path)
-    assert save_choice(free, tmp_path, "theme", "nord") == "theme nord (saved)"
+    assert save_choice(free, tmp_path, "theme", "nord") == "theme set to nord and saved"
     assert load_config({}, {}, None, tmp_path).of("theme") == "nord"
     file = write_config(tmp_path, 'theme = "gruvbox"')
     message = save_choice(load_config({}, {}, file, tmp_path), tmp_path, "theme", "dracula")
-    assert message == f"theme dracula (this session only: {file}:1 sets gruvbox)"
+    assert message == f"theme set to dracula for this session; not saved, because {file}:1 sets it to gruvbox"
     message = save_choice(load_config({"theme": "paper"}, {}, None, tmp_path), tmp_path, "theme", "dracula")
-    assert message == "theme dracula (this session only: the command line sets paper)"
+    assert message == "theme set to dracula for this session; not saved, because the command line sets it to paper"
     assert json.loads((tmp_path / "choices.json").read_text()) == {"theme": "nord"}
 
 
@@ -139,7 +139,7 @@ async def test_dashboard_shows_config_warnings_and_applies_valid_settings(tmp_pa
         await pilot.press("y")
         while len(toasts(app)) < 2:
             await pilot.pause()
-        assert toasts(app)[-1].startswith("clipboard = 'no-such-command': [Errno 2]")
+        assert toasts(app)[-1].startswith("clipboard command 'no-such-command' failed: [Errno 2]")
         assert "copied.txt" in toasts(app)[-1]
         await pilot.press("q")
         await pilot.pause()
