@@ -130,7 +130,10 @@ def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.
 @interpreted
 @pytest.mark.parametrize(
     ("broken", "planted"),
-    [("_is_unobservable", lambda self, state, first: state is not None), ("_is_viable", lambda self, node: node[0] is None)],
+    [
+        ("_is_unobservable", lambda self, state, first: state is not None),
+        ("_is_viable", lambda self, node: node[0] is None),
+    ],
 )
 def test_unsound_pruning_is_detected(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(linearizations.LinearizationGraph, broken, planted)
@@ -379,9 +382,9 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
     from cluster.check import burst
 
     for name, value in (
-        ("HIGH_CONCURRENCY", -1),
-        ("HIGH_CONCURRENCY_CONFIGS_MAX", 1),
-        ("HIGH_CONCURRENCY_STEPS_MAX", 1),
+        ("CROWD", -1),
+        ("CROWD_CONFIGS_MAX", 1),
+        ("CROWD_STEPS_MAX", 1),
     ):
         monkeypatch.setattr(register, name, value)
     monkeypatch.setattr(burst, "BUDGET_STEPS", 1)

@@ -14,7 +14,7 @@ from cluster.telemetry.control import HistoryLine
 from tests.cluster.check.histories import CorrectRegisters, concurrent_history, history
 from tests.marks import exhaustive_except
 
-HIGH_CONCURRENCY = (
+CROWD = (
     "1 invoke w a\n2 invoke w b\n3 invoke c a d\n1 info w a\n2 ok w b\n"
     "5 invoke w e\n5 ok w e\n6 invoke w f\n6 ok w f\n3 fail c a d"
 )
@@ -47,9 +47,9 @@ def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:
     crowd = concurrent_history(random.Random(3), 40, (0.2, 0.2, 0.6), list("ab"))
     checker = LiveChecker(Bounds(buffered_records_max=30))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(register, "HIGH_CONCURRENCY", -1)
-        patch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
-        patch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
+        patch.setattr(register, "CROWD", -1)
+        patch.setattr(register, "CROWD_CONFIGS_MAX", 1)
+        patch.setattr(register, "CROWD_STEPS_MAX", 1)
         for line in crowd:
             checker.feed(line)
         assert checker.state == "unknown"
@@ -119,13 +119,13 @@ def test_key_with_a_pending_operation_is_not_idle() -> None:
 
 def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """A burst with an indeterminate write, then a read of an unwritten value, stays buffered until the end."""
-    monkeypatch.setattr(register, "HIGH_CONCURRENCY", -1)
-    monkeypatch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
-    monkeypatch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
+    monkeypatch.setattr(register, "CROWD", -1)
+    monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", 1)
+    monkeypatch.setattr(register, "CROWD_STEPS_MAX", 1)
     verdicts = []
     for answer in ("f", "nonsense"):
         checker = LiveChecker()
-        lines = history(f"{HIGH_CONCURRENCY}\n4 invoke r\n4 ok r {answer}")
+        lines = history(f"{CROWD}\n4 invoke r\n4 ok r {answer}")
         assert [checker.feed(line) for line in lines] == [None] * len(lines)
         verdicts.append(checker.forget("x"))
         assert checker.keys == 0
