@@ -67,7 +67,7 @@ REFUSED = {
     "[1 2": "line 1: [ is never closed",
     "\n\n{:a 1": "line 3: { is never closed",
     "[1\n2}": "line 2: unexpected }, expected ]",
-    ")": "line 1: )",
+    ")": "line 1: unexpected )",
     "[1 #_]": "line 1: unexpected ], expected a value after #_",
     "[#tag]": "line 1: unexpected ], expected a value after #tag",
     "#tag": "line 1: #tag is never closed",
