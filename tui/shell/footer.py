@@ -172,12 +172,19 @@ def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int)
     spare = height - len(lines)
     shown: list[PreviewLine] = []
     for text, tone in lines:
-        parts = (
-            wrap(text, max(8, width), max_lines=spare + 1, placeholder=" …") if spare and len(text) > width else [text]
-        )
+        parts = _wrap_line(text, max(8, width), spare + 1) if spare and len(text) > width else [text]
         spare -= len(parts) - 1
         shown += [PreviewLine(part, tone) for part in parts]
     return shown
+
+
+def _wrap_line(text: str, width: int, rows_max: int) -> list[str]:
+    """Wrap a line into at most `rows_max` rows. Reduce wide gaps to single spaces if that avoids truncating it."""
+    for candidate in (text, " ".join(text.split())):
+        rows = wrap(candidate, width)
+        if len(rows) <= rows_max:
+            return rows
+    return wrap(text, width, max_lines=rows_max, placeholder=" …")
 
 
 def _menu_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
