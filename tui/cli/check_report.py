@@ -35,9 +35,6 @@ _SKIP_LABELS = {
     "fields of other names": "other unknown fields",
     "answers to writes with a value of their own": "values in write responses",
 }
-# The key for an unknown field has this prefix, and this suffix if the field looks like a misnamed `time`.
-_UNKNOWN_FIELD_PREFIX = "fields called "
-_UNSORTED_SUFFIX = ", so that the lines' order counts"
 _FAIL_HINT = "(`fail` means that the operation had no effect; record an unknown outcome, such as a timeout, as `info`)"
 _SEPARATE_FILES_HINT = (
     "(each file is checked separately; to combine the clients of one run: `cat FILE… | faultline check -`)"
@@ -82,20 +79,10 @@ def format_details(
     lines += _undecided_lines(operations, result, width)
     if operations.passed_over:
         skipped = ", ".join(
-            f"{_describe_skipped(category)} ({count:,})" for category, count in operations.passed_over.items()
+            f"{_SKIP_LABELS.get(category, category)} ({count:,})" for category, count in operations.passed_over.items()
         )
         lines += wrap_to_width(f"skipped: {skipped}", width)
     return lines
-
-
-def _describe_skipped(category: str) -> str:
-    """Return the display name of a category of skipped input."""
-    field = category.removeprefix(_UNKNOWN_FIELD_PREFIX)
-    if field == category:
-        return _SKIP_LABELS.get(category, category)
-    name = field.removesuffix(_UNSORTED_SUFFIX)
-    advice = "" if name == field else "; to sort the records by it, rename it to `time`"
-    return f"unknown field `{name}`{advice}"
 
 
 # ---- violations -----------------------------------------------------------------------------------------------------

@@ -443,14 +443,3 @@ def test_recording_with_a_gap_is_rejected(tmp_path: Path, capsys: pytest.Capture
     recording.write_bytes(damaged)
     assert run(["check", str(recording)]) == 2
     assert "a history with gaps" in capsys.readouterr().err
-
-
-@pytest.mark.parametrize(("field", "suggests_time"), [("ts", True), ("latency", False)])
-def test_report_names_an_unknown_field(field, suggests_time, tmp_path, capsys):
-    history = tmp_path / "history.jsonl"
-    records = [{"type": kind, "process": 0, "f": "write", "value": 1, field: 3} for kind in ("invoke", "ok")]
-    history.write_text("\n".join(map(json.dumps, records)))
-    assert run(["check", str(history)]) == 0
-    report = " ".join(capsys.readouterr().out.split())
-    assert f"unknown field `{field}`" in report
-    assert ("rename it to `time`" in report) is suggests_time
