@@ -1,7 +1,15 @@
 """Causal analysis of a traced run: the debugger's commands, `why` answers, diagrams and exports. Performs no I/O.
 
-A trace is a sequence of numbered steps. Its main record is the `Turn`: one node handling one input (a message, a timer,
-a disk completion or a request), with the state changes, messages and writes that resulted.
+Terms:
+- *Step*: one numbered event of a run, such as a delivery, a timer or the start of a fault.
+- *Turn*: one node handling one input, with the resulting state changes, messages and disk writes. A step has at most
+  one turn, except that a node that resumes from a pause handles all of its queued inputs in one step.
+- *Gap*: a period that is missing from a node's trace.
+- *Claim*: one checkable statement about the run. An answer is a list of claims, and each is rendered as one line.
+
+The modules of this package know only messages, losses, timers, faults and causality. Each protocol adds its claims,
+search patterns and questions through an `explainer.Explainer`: see the subpackages `raft`, `gossip` and `detector`.
+The subpackage `lab` combines these three for the built-in cluster.
 
 Invariant: an answer contains only recorded causes, each with a step that the debugger can go to. Nothing is guessed.
 """

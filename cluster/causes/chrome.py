@@ -24,7 +24,7 @@ from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, node_number, sorted_by_number
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
-from cluster.telemetry.turns import GOSSIP, START, SentMessage, Turn
+from cluster.telemetry.turns import START, SentMessage, Turn
 from cluster.text.escaping import escape_controls
 
 Event = dict[str, Any]
@@ -49,7 +49,7 @@ def export_chrome(trace: RunTrace, first: int, last: int) -> Export:
         *faults,
         *_leader_terms(turns, slices, trace),
         *_turns(turns, slices, trace),
-        *_arrows(turns, slices),
+        *_arrows(trace, turns, slices),
         *_losses(turns, trace),
     ]
     # The sort is stable, so a leader term stays ahead of the slices that it contains.
@@ -100,7 +100,7 @@ def _turns(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator
     for turn, bounds in zip(turns, slices, strict=True):
         delivery = trace.message(turn.trigger)
         changed = {changed.field: [changed.before, changed.after] for changed in turn.changed}
-        sentence = describe_turn(turn, None if delivery is None else delivery.sent)
+        sentence = describe_turn(trace, turn)
         transit = (
             {}
             if delivery is None
@@ -144,12 +144,12 @@ def _term_led(trace: RunTrace, turn: Turn) -> int:
     return term
 
 
-def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
-    """Yield the start and end events of an arrow for each received message, except gossip."""
+def _arrows(trace: RunTrace, turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
+    """Yield the start and end events of an arrow for each received message, except background traffic."""
     received_slices = {
         turn.trigger: bounds
         for turn, bounds in zip(turns, slices, strict=True)
-        if turn.sender and turn.input_kind != GOSSIP
+        if turn.sender and turn.input_kind not in trace.protocols.background_kinds
     }
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
@@ -170,7 +170,11 @@ def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
     lost: dict[tuple[NodeId, Micros, str], list[SentMessage]] = {}
     for turn in turns:
         for sent in turn.sent:
-            if sent.kind != GOSSIP and (end := trace.message(sent.number)) is not None and end.lost is not None:
+            if (
+                sent.kind not in trace.protocols.background_kinds
+                and (end := trace.message(sent.number)) is not None
+                and end.lost is not None
+            ):
                 node = sent.sender if end.lost.where == "sender" else sent.receiver
                 lost.setdefault((node, end.lost.at_us, describe_loss(end.lost)), []).append(sent)
     for (node, at_us, why), messages in lost.items():

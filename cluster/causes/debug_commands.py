@@ -12,6 +12,7 @@ from typing import Final
 
 import msgspec
 
+from cluster.causes.explainer import ProtocolSet
 from cluster.causes.pattern_parser import NUMBER, WordReader, read_pattern, read_targets
 from cluster.causes.patterns import Pattern, Targets
 from cluster.commands import Command, parse
@@ -20,9 +21,7 @@ from cluster.commands.quantities import is_unit, read_duration
 from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word, split
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
-from cluster.telemetry.turns import FIELDS
 
-PARTS: Final = ("log", "progress", "store")
 FORMATS: Final = ("shiviz", "chrome", "mermaid", "svg")
 ALIASES: Final = {
     "go": "continue",
@@ -69,7 +68,7 @@ class Why(msgspec.Struct, frozen=True):
 
 
 class Show(msgspec.Struct, frozen=True):
-    """Show `nodes` (empty: all). `part` is one of `PARTS` or `FIELDS`, or "" for a one-line status of each node."""
+    """Show `nodes` (empty: all). `part` names a part or a field of their state, or is "" for a one-line status."""
 
     nodes: Targets
     part: str = ""
@@ -162,18 +161,18 @@ DebuggerCommand = (
 )
 
 
-def parse_command(text: str) -> DebuggerCommand:
+def parse_command(text: str, protocols: ProtocolSet) -> DebuggerCommand:
     """Parse one line of debugger input. Raise `UsageError`."""
     words = split(text, signs=False)
     if not words:
         raise incomplete_command(text, "a command such as 'why'")
     parser = _PARSERS.get(command_name(text))
     if parser is None and (NUMBER.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
-        return GoTo(read_position(WordReader(text, words)))
+        return GoTo(read_position(WordReader(text, words), protocols))
     if parser is None:
         return _lab_command(text, words[0])
     line = WordReader(text, words[1:])
-    command = parser(line)
+    command = parser(line, protocols)
     line.end()
     return command
 
@@ -189,10 +188,10 @@ def command_name(text: str) -> str:
     return ALIASES.get(first, first)
 
 
-def parse_pattern_line(text: str) -> Pattern:
+def parse_pattern_line(text: str, protocols: ProtocolSet) -> Pattern:
     """Parse a line that contains only a pattern. Raise `UsageError`."""
     line = WordReader(text, split(text, signs=False))
-    pattern = read_pattern(line)
+    pattern = read_pattern(line, protocols)
     line.end()
     return pattern
 
@@ -231,7 +230,7 @@ _OTHER_NAMES: Final = {
 # ---- positions -------------------------------------------------------------------------------------------------------
 
 
-def read_position(line: WordReader) -> RunPosition:
+def read_position(line: WordReader, protocols: ProtocolSet) -> RunPosition:
     """Parse a position: `877`, `m906`, `1.188s`, `begin`, `end`, `violation`, or a pattern."""
     if line.next in ("begin", "end", "violation"):
         return RunPosition(line.take("").key)
@@ -250,7 +249,7 @@ def read_position(line: WordReader) -> RunPosition:
         return RunPosition("time", at_us)
     if not line.next:
         raise incomplete_command(line.text, "a step, a message such as m906, a time or a pattern")
-    return RunPosition("pattern", pattern=read_pattern(line))
+    return RunPosition("pattern", pattern=read_pattern(line, protocols))
 
 
 # ---- one function per verb -------------------------------------------------------------------------------------------
@@ -275,15 +274,15 @@ def _continue(line: WordReader) -> Continue:
     return Continue(for_us)
 
 
-def _break(line: WordReader) -> Break:
+def _break(line: WordReader, protocols: ProtocolSet) -> Break:
     if not line.next or line.skip("off"):
         return Break(off=line.text.strip().lower().endswith("off"))
     if not line.skip("on"):
         raise invalid_word(line.take(""), "'on' or 'off'", ("on", "off"))
-    return Break(read_pattern(line))
+    return Break(read_pattern(line, protocols))
 
 
-def _why(line: WordReader) -> Why:
+def _why(line: WordReader, protocols: ProtocolSet) -> Why:
     if not line.next:
         return Why()
     if line.skip("violation"):
@@ -296,17 +295,19 @@ def _why(line: WordReader) -> Why:
         if not NUMBER.match(word.text):
             raise invalid_word(word, "a step such as 877")
         return Why(step=int(word.text))
-    return Why(pattern=read_pattern(line))
+    return Why(pattern=read_pattern(line, protocols))
 
 
-def _show(line: WordReader) -> Show:
-    all_nodes = line.skip("all") or line.next in ("", *PARTS)
+def _show(line: WordReader, protocols: ProtocolSet) -> Show:
+    all_nodes = line.skip("all") or line.next in ("", *protocols.parts)
     nodes = () if all_nodes else read_targets(line)
     if not line.next:
         return Show(nodes)
     word = line.take("")
-    if word.key not in (*PARTS, *FIELDS):
-        raise invalid_word(word, f"{', '.join(PARTS)} or a field such as term", (*PARTS, *FIELDS))
+    if word.key not in (*protocols.parts, *protocols.fields):
+        raise invalid_word(
+            word, f"{', '.join(protocols.parts)} or a field such as term", (*protocols.parts, *protocols.fields)
+        )
     return Show(nodes, word.key)
 
 
@@ -336,22 +337,22 @@ def _export(line: WordReader) -> Export:
     return Export(word.key, file, first, _steps(line) if line.skip("to") else 0)
 
 
-_PARSERS: Final[dict[str, Callable[[WordReader], DebuggerCommand]]] = {
-    "to": lambda line: GoTo(read_position(line)),
-    "step": lambda line: Move(_steps(line)),
-    "back": lambda line: Move(-_steps(line)),
-    "continue": _continue,
+_PARSERS: Final[dict[str, Callable[[WordReader, ProtocolSet], DebuggerCommand]]] = {
+    "to": lambda line, protocols: GoTo(read_position(line, protocols)),
+    "step": lambda line, protocols: Move(_steps(line)),
+    "back": lambda line, protocols: Move(-_steps(line)),
+    "continue": lambda line, protocols: _continue(line),
     "break": _break,
-    "find": lambda line: Find(read_pattern(line)),
+    "find": lambda line, protocols: Find(read_pattern(line, protocols)),
     "why": _why,
     "show": _show,
-    "drop": lambda line: Drop(_message_number(line) if line.next else 0),
-    "delay": _delay,
-    "branches": lambda line: Branches(),
-    "branch": lambda line: Branches(line.take("").text if line.next else ""),
-    "undo": lambda line: Undo(),
-    "compare": lambda line: Compare(line.take("").text if line.next else ""),
-    "save": lambda line: Save(line.rest() or line.take("a file name").text),
-    "blame": lambda line: Blame(),
-    "export": _export,
+    "drop": lambda line, protocols: Drop(_message_number(line) if line.next else 0),
+    "delay": lambda line, protocols: _delay(line),
+    "branches": lambda line, protocols: Branches(),
+    "branch": lambda line, protocols: Branches(line.take("").text if line.next else ""),
+    "undo": lambda line, protocols: Undo(),
+    "compare": lambda line, protocols: Compare(line.take("").text if line.next else ""),
+    "save": lambda line, protocols: Save(line.rest() or line.take("a file name").text),
+    "blame": lambda line, protocols: Blame(),
+    "export": lambda line, protocols: _export(line),
 }

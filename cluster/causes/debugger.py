@@ -9,23 +9,21 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import islice
 from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
 
 import msgspec
 
 from cluster.causes import debug_commands
 from cluster.causes.chrome import export_chrome
-from cluster.causes.claims import Claim, InvariantViolated, Witnessed
+from cluster.causes.claims import Claim, Witnessed
 from cluster.causes.descriptions import format_seconds
 from cluster.causes.export import Export
 from cluster.causes.export_notes import notes_for
 from cluster.causes.mermaid import export_mermaid
-from cluster.causes.observations import node_status
+from cluster.causes.observations import node_states
 from cluster.causes.pattern_parser import ROLES
 from cluster.causes.patterns import Hit, Pattern
-from cluster.causes.questions import claims_at_step, describe_nodes, resolve_targets, why_hit, why_newest
-from cluster.causes.raft.recorded_log import describe_recorded_log
+from cluster.causes.questions import claims_at_step, resolve_targets, why_hit, why_newest
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.rendering import render, violation_text
 from cluster.causes.shiviz import export_shiviz
@@ -35,9 +33,11 @@ from cluster.causes.violations import CitedObservation, explain_violation, list_
 from cluster.causes.why import message_outcome, why_message, why_step
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.turns import DISK, FIELDS, ORDER, REQUEST, TIMER
+from cluster.telemetry.events import LightChanged
+from cluster.telemetry.turns import DISK, ORDER, REQUEST, TIMER
 
 FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
+_SEARCH_STEPS: Final = 1_000  # steps to simulate between two checks of a search
 NO_TURN_TEXT: Final = "no node event at this step (only client, timer or disk activity)"
 _NON_MESSAGE_INPUTS: Final = {
     TIMER: "a timer on",
@@ -137,10 +137,6 @@ class DebuggableRun(Protocol):
         """Return a message with its delivery or loss, or None if `number` is not a message id."""
         ...
 
-    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
-        """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
-        ...
-
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
         """Yield the matches of a pattern after step `after`."""
         ...
@@ -181,12 +177,12 @@ class ReadOnlyDebugger(Generic[R]):
 
     def answer(self, text: str) -> Answer:
         """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
-        command = debug_commands.parse_command(text)
+        command = debug_commands.parse_command(text, self.run.trace.protocols)
         pattern = (
             command.position.pattern if isinstance(command, debug_commands.GoTo) else getattr(command, "pattern", None)
         )
         if pattern is not None:
-            self._check_nodes((*pattern.of, *pattern.sender, *pattern.receiver))
+            self._check_nodes(pattern.nodes)
         handler = self.handlers.get(type(command))
         if handler is None:
             raise UsageError(self.unsupported_reason(command))
@@ -357,20 +353,13 @@ class ReadOnlyDebugger(Generic[R]):
         trace = self.run.trace
         if self.step not in dict(list_violations(trace)):
             self.to_violation()
-        first_violation = self.run.violation
+        first = self.run.violation
+        assert first is not None, "the current step is that of a violation"
         violation = dict(list_violations(trace)).get(self.step)
-        assert first_violation is not None, "the current step is that of a violation"
-        if violation is not None and not first_violation.witness:
-            return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes)
-        witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in first_violation.observations]
-        witnesses = witnesses or [Witnessed(self.step, "", line) for line in first_violation.witness]
-        named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
-        causes = (
-            why_step(trace, self.step)
-            if trace.turns_at(self.step)
-            else describe_nodes(trace, named or self.run.nodes, self.step)
-        )
-        return [InvariantViolated(self.step, first_violation.light, first_violation.evidence), *witnesses, *causes]
+        witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in first.observations]
+        witnesses = witnesses or [Witnessed(self.step, "", line) for line in first.witness]
+        violation = violation or LightChanged(self.run.at_us(self.step), first.light, "violated", first.evidence, 1)
+        return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes, witnesses)
 
     def _step_of(self, cited: CitedObservation) -> int:
         step = self.run.step_at(cited.at_us)
@@ -397,42 +386,45 @@ class ReadOnlyDebugger(Generic[R]):
 
     def _later_hint(self, pattern: Pattern) -> str:
         """Suggest a later step at which the pattern matches, for a question that was asked too early."""
-        matches: list[tuple[int, str]] = []
-        if pattern.what == "commit" and pattern.value:
-            for node in resolve_targets(self.run.trace, pattern.of or ("leader",), self.run.nodes, self.step)[:1]:
-                step = self.run.first_step_with_index(node, int(pattern.value))
-                matches = [] if step is None else [(step, f"{node} appends entry {pattern.value}")]
-        if not matches:
-            matches = [(hit.step, hit.text) for hit in islice(self.run.hits(pattern, self.step), 1)]
-        return "".join([f". Try 'to {step}': {text}" for step, text in matches]) or ", or later"
+        trace = self.run.trace
+        for explainer in trace.protocols.explainers:
+            find_subject = explainer.subject_finder(trace, pattern, self.run.nodes, self.step)
+            if find_subject is None:
+                continue
+            while (found := find_subject()) is None and self.run.advance_to(self.run.steps_available + _SEARCH_STEPS):
+                pass
+            if found := found or find_subject():
+                return f". Try 'to {found[0]}': {found[1]}"
+        hit = next(self.run.hits(pattern, self.step), None)
+        return ", or later" if hit is None else f". Try 'to {hit.step}': {hit.text}"
 
     def _show(self, command: debug_commands.Show) -> Answer:
         self._check_nodes(command.nodes)
         members = self.run.nodes
         trace = self.run.trace
         nodes = resolve_targets(trace, command.nodes, members, self.step) if command.nodes else members
-        if command.part in FIELDS:
+        if command.part in trace.protocols.fields:
             return self._answer_with(*(self._field_text(node, command.part) for node in nodes))
         if command.part:
-            return self._answer_with(*self._describe_state(nodes, command.part))
-        return self._answer_with(
-            *([render(node_status(trace, node, self.step)) for node in nodes] or ["no leader at this step"])
-        )
+            return self._show_part(nodes, command.part)
+        states = [render(claim) for node in nodes for claim in node_states(trace, node, self.step)]
+        return self._answer_with(*(states or ["no leader at this step"]))
 
     def _field_text(self, node: NodeId, field: str) -> str:
         trace = self.run.trace
         value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
         return f"{node}  {field} {value}"
 
-    def _describe_state(self, nodes: Sequence[NodeId], part: str) -> Iterable[str]:
-        """List one part of each node's state at the current step. A trace can provide only the log."""
-        if part != "log":
-            raise UsageError(f"'{part}' is available only in a simulated run; 'show n1 log' works here")
-        return [
-            line
-            for node in nodes
-            for line in (f"{node} {part}", *describe_recorded_log(self.run.trace, node, self.step))
-        ]
+    def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
+        """List one part of each node's state at the current step, as far as the trace provides it."""
+        trace = self.run.trace
+        lines: list[str] = []
+        reasons: list[Reason] = []
+        for node in nodes:
+            listing = trace.protocols.parts[part].show(trace, node, part, self.step)
+            lines += [f"{node} {part}", *listing.lines]
+            reasons += render_reasons(listing.claims)
+        return self._answer_with(*lines, reasons=reasons)
 
     def _export(self, command: debug_commands.Export) -> Answer:
         self.run.finish()

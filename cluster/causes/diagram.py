@@ -1,6 +1,7 @@
 """Lays out a trace as the rows of a space-time diagram, in which time runs down and each node is a column.
 
-Related messages, such as one broadcast, share a row even if others arrived in between. Routine traffic is folded.
+Related messages, such as one broadcast, share a row even if others arrived in between. Routine traffic is collapsed
+into rows called folds. A step is one numbered event of the run, and a turn is one node's handling of one input.
 
 Invariants:
 - Every received or lost message appears in exactly one row. A fold counts the messages in it.
@@ -15,23 +16,13 @@ from itertools import takewhile
 
 import msgspec
 
-from cluster.causes.descriptions import entries_carried
+from cluster.causes.explainer import ProtocolSet, Traffic
 from cluster.causes.trace import RunTrace
-from cluster.core.raft.messages import AppendEntriesResponse, RequestVoteResponse
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import LightChanged, ProcessChanged
 from cluster.telemetry.turns import (
-    APPEND,
-    APPEND_RESPONSE,
-    GOSSIP,
-    HEARTBEAT,
-    HEARTBEAT_RESPONSE,
-    PRE_VOTE_RESPONSE,
     RECORD,
-    SNAPSHOT,
-    SNAPSHOT_RESPONSE,
     START,
-    VOTE_RESPONSE,
     WAKE,
     ExternalEvent,
     LostMessage,
@@ -48,12 +39,8 @@ NOTE = "note"  # a local event of one node
 FAULT = "fault"  # a fault, a process change or a violation
 FOLD = "fold"  # collapsed routine traffic
 HELD = "held"  # a message at which a live cluster has stopped
-FOLD_MESSAGES_MIN = 3  # the minimum number of Raft messages in a fold
+FOLD_MESSAGES_MIN = 3  # the minimum number of messages in a fold, not counting background traffic
 ROW_SPAN_MAX_US = 20 * MS  # the maximum time between the first and the last message of a row
-_ROUTINE = frozenset({APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, SNAPSHOT, SNAPSHOT_RESPONSE, GOSSIP})
-_ROLE_THAT_AWAITS = {VOTE_RESPONSE: "candidate", PRE_VOTE_RESPONSE: "precandidate"}
-_RESPONSES = frozenset({APPEND_RESPONSE, HEARTBEAT_RESPONSE, SNAPSHOT_RESPONSE, *_ROLE_THAT_AWAITS})
-_NOTICEABLE_FIELDS = frozenset({"role", "term", "vote", "leader"})
 
 
 class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
@@ -67,7 +54,8 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         message_kind: The kind of all messages in the row.
         kinds: In a fold, the number of messages of each kind.
         lost: In a fold, how many of those messages were lost.
-        ahead: The nodes whose role changes in a row above but at a later step, each with that step.
+        ahead: The role changes that an earlier row already shows although they happen after this row, as (node, step).
+        is_background: Whether the row's messages are background traffic, such as gossip.
     """
 
     kind: str
@@ -82,6 +70,7 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
     kinds: tuple[tuple[str, int], ...] = ()
     lost: int = 0
     ahead: tuple[tuple[NodeId, int], ...] = ()
+    is_background: bool = False
 
     @property
     def count(self) -> int:
@@ -114,6 +103,7 @@ class _OpenRow:
         "at_us",
         "events",
         "index",
+        "is_background",
         "kind",
         "message_kind",
         "messages",
@@ -129,6 +119,7 @@ class _OpenRow:
         self.index = index
         self.at_us = at_us
         self.routine = routine
+        self.is_background = False
         self.message_kind = message_kind
         self.steps = [step]
         self.messages: list[int] = []
@@ -160,6 +151,7 @@ class _OpenRow:
                 tuple(self.events),
                 message_kind=self.message_kind,
                 ahead=tuple(self._ahead.items()),
+                is_background=self.is_background,
             )
         return self._cached
 
@@ -220,6 +212,7 @@ class Diagram:
         row = _OpenRow(
             kind, self._older_count + len(self._rows), step, at_us, routine=routine, message_kind=message_kind
         )
+        row.is_background = message_kind in self.trace.protocols.background_kinds
         self._rows.append(row)
         return row
 
@@ -227,27 +220,26 @@ class Diagram:
 
     def _add_turn(self, turn: Turn) -> None:
         """Add a turn to a message row, or as a note if it is a significant local event. Skip other local events."""
+        protocols = self.trace.protocols
         role = turn.change("role")
         before = self._role_of.get(turn.node, "follower")
         if role is not None:
             self._role_of[turn.node] = role.after
         delivery = self.trace.message(turn.trigger) if turn.sender else None
         if delivery is None:
-            if (
-                (role is not None and turn.input_kind not in (START, RECORD))
-                or turn.truncated is not None
-                or turn.input_kind == WAKE
-            ):
+            changes_role = role is not None and turn.input_kind not in (START, RECORD)
+            if changes_role or turn.truncated is not None or turn.input_kind == WAKE or protocols.event_claims(turn):
                 row = self._new_row(NOTE, turn.step, turn.at_us)
                 row.turns.append(turn)
                 self._row_of[turn.node] = row.index
             return
         sent = delivery.sent
-        late = sent.kind in _ROLE_THAT_AWAITS and before != _ROLE_THAT_AWAITS[sent.kind]
-        routine = (sent.kind in _ROUTINE or late) and not _has_visible_effect(turn)
-        is_response = sent.kind in _RESPONSES
-        broadcast = None if is_response else (sent.step, sent.sender, sent.kind, entries_carried(sent), routine)
-        responses = (turn.node, sent.kind, _is_rejection(sent), sent.term) if is_response else None
+        kind = protocols.message_kinds[sent.kind]
+        late = kind.awaited_by not in ("", before)
+        routine = (kind.traffic is not Traffic.NOTABLE or late) and not _has_visible_effect(protocols, turn)
+        content = protocols.grouping_key(sent)
+        broadcast = None if kind.is_response else (sent.step, sent.sender, sent.kind, content, routine)
+        responses = (turn.node, sent.kind, content) if kind.is_response else None
         row = self._row_to_join(turn, sent, broadcast, responses) or self._new_message_row(
             turn, broadcast, responses, routine=routine
         )
@@ -273,7 +265,7 @@ class Diagram:
         if not fits:
             return None
         row.kind = GATHER if broadcast is None else FAN
-        row.routine = row.routine and not _has_visible_effect(turn)
+        row.routine = row.routine and not _has_visible_effect(self.trace.protocols, turn)
         row.join(turn.step)
         if turn.change("role") is not None:
             for newer in self._rows[row.index + 1 - self._older_count :]:
@@ -290,16 +282,17 @@ class Diagram:
         delivery = self.trace.message(lost.number)
         assert delivery is not None, "a lost message has a traced sender"
         sent = delivery.sent
+        kind = self.trace.protocols.message_kinds[sent.kind]
         key = (sent.step, sent.sender, sent.kind, lost.where, lost.why, lost.fault)
         row = self._joinable_row(key, lost.at_us)
         if row is None:
             row = self._joinable[key] = self._new_row(
-                LOSS, lost.step, lost.at_us, routine=sent.kind in _ROUTINE, message_kind=sent.kind
+                LOSS, lost.step, lost.at_us, routine=kind.traffic is not Traffic.NOTABLE, message_kind=sent.kind
             )
         else:
             row.join(lost.step)
         row.messages.append(lost.number)
-        if sent.kind in _ROLE_THAT_AWAITS:
+        if kind.awaited_by:
             # Keep later votes below this row: one of them may decide the election in place of the lost vote.
             self._row_of[sent.receiver] = max(row.index, self._row_of.get(sent.receiver, 0))
 
@@ -332,31 +325,24 @@ def is_violation_row(row: DiagramRow) -> bool:
     return any(isinstance(record.event, LightChanged) for record in row.events)
 
 
-def _has_visible_effect(turn: Turn) -> bool:
-    """Check whether the node truncated its log or changed its role, term, vote or leader."""
-    return turn.truncated is not None or not _NOTICEABLE_FIELDS.isdisjoint([changed.field for changed in turn.changed])
-
-
-def _is_rejection(sent: SentMessage) -> bool:
-    match sent.message:
-        case RequestVoteResponse(granted=granted):
-            return not granted
-        case AppendEntriesResponse(accepted=accepted):
-            return not accepted
-    return False
+def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:
+    """Check whether the node truncated its log, changed a notable field such as its role, or reported an event."""
+    changes_notable_field = not protocols.notable_fields.isdisjoint([changed.field for changed in turn.changed])
+    return changes_notable_field or turn.truncated is not None or bool(protocols.event_claims(turn))
 
 
 # ---- folds -----------------------------------------------------------------------------------------------------------
 
 
 class _Folds:
-    """Collapses consecutive routine rows into folds. Gossip has no rows of its own: it waits for the next fold."""
+    """Collapses consecutive routine rows into folds. Background traffic is shown only inside folds."""
 
     def __init__(self) -> None:
         self._rows: list[DiagramRow] = []
-        self._waiting: list[DiagramRow] = []  # the routine and gossip rows that are not folded yet
-        self._routine: list[DiagramRow] = []  # the same rows without gossip
+        self._waiting: list[DiagramRow] = []  # the routine and background rows that are not folded yet
+        self._routine: list[DiagramRow] = []  # the same rows without background traffic
         self._kinds: Counter[str] = Counter()  # the waiting messages by kind
+        self._background_kinds: set[str] = set()
         self._lost = 0
         self._last = 0  # the last step of the routine rows
         self._previous_row_us: Micros = 0
@@ -377,42 +363,46 @@ class _Folds:
         folds._waiting = self._waiting.copy()
         folds._routine = self._routine.copy()
         folds._kinds = self._kinds.copy()
+        folds._background_kinds = self._background_kinds.copy()
         folds._lost = self._lost
         folds._last = self._last
         folds._previous_row_us = self._previous_row_us
         for row in newest:
             folds.add(row)
         folds._fold(quiet=True)
-        if folds._waiting:  # gossip that was waiting behind too few routine rows for a fold
+        if folds._waiting:  # background traffic that was waiting behind too few routine rows for a fold
             folds._previous_row_us = folds._rows[-1].at_us
             folds._fold(quiet=True)
         return tuple(folds._rows)
 
     def queue(self, row: DiagramRow) -> None:
-        """Queue a routine or gossip row for the next fold."""
+        """Queue a routine or background row for the next fold."""
         self._waiting.append(row)
-        if row.message_kind != GOSSIP:
+        if row.is_background:
+            self._background_kinds.add(row.message_kind)
+        else:
             self._routine.append(row)
             self._last = max(self._last, row.last)
         self._kinds[row.message_kind] += len(row.messages)
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _fold(self, *, quiet: bool) -> None:
-        """Fold the waiting rows, or emit them singly if there are few. With `quiet`, fold even gossip alone."""
+        """Fold the waiting rows, or emit them singly if there are few. With `quiet`, fold background traffic alone."""
         waiting = self._waiting
         routine = self._routine
-        if self._kinds.total() - self._kinds[GOSSIP] >= FOLD_MESSAGES_MIN or (quiet and waiting and not routine):
+        background = sum([self._kinds[kind] for kind in self._kinds if kind in self._background_kinds])
+        if self._kinds.total() - background >= FOLD_MESSAGES_MIN or (quiet and waiting and not routine):
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
             last = self._last or max([row.last for row in waiting])
-            at_us = max(timed[0].at_us, self._previous_row_us)  # gossip may be older, but row times must not decrease
+            at_us = max(timed[0].at_us, self._previous_row_us)  # row times must not decrease
             self._rows.append(
                 DiagramRow(FOLD, timed[0].step, last, at_us, inside=tuple(waiting), kinds=kinds, lost=self._lost)
             )
             waiting = []
         elif routine:
             self._rows += routine
-            waiting = [row for row in waiting if row.message_kind == GOSSIP]
+            waiting = [row for row in waiting if row.is_background]
         else:
             return
         self._waiting = []

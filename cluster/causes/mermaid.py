@@ -16,14 +16,13 @@ from cluster.causes.export import Export
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, ExternalEvent, SentMessage, Turn
+from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
 _OMITTED_MIN: Final = 20  # messages per counting note; with fewer, the notes would fill half the diagram
 _LINE_CHARACTERS: Final = 32
 _NAMED_UP_TO: Final = 9  # a note names up to this many nodes, and only counts more
-_ROUTINE = (HEARTBEAT, HEARTBEAT_RESPONSE, GOSSIP)
 
 
 def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
@@ -46,16 +45,26 @@ def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
 def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
     """Return the nodes at either end of an arrow, including lost messages, or all nodes if there are no arrows."""
     turns = [turn for turn in trace.turns if first <= turn.step <= last]
-    drawn = [turn for turn in turns if _describe_changes(turn) or (turn.sender and turn.input_kind not in _ROUTINE)]
+    drawn = [
+        turn
+        for turn in turns
+        if _describe_changes(trace, turn) or (turn.sender and turn.input_kind not in trace.protocols.periodic_kinds)
+    ]
     active = {node for turn in drawn for node in (turn.node, turn.sender) if node}
-    receivers = {sent.receiver for turn in turns for sent in turn.sent if sent.kind not in _ROUTINE}
+    receivers = {
+        sent.receiver for turn in turns for sent in turn.sent if sent.kind not in trace.protocols.periodic_kinds
+    }
     return sorted_by_number(active | receivers or {turn.node for turn in trace.turns})
 
 
 def _lines(trace: RunTrace, all_nodes: str, first: int, last: int) -> Iterator[tuple[int, str]]:
     omitted = 0  # omitted messages that no note has counted yet
     for step, item in _in_order(trace, first, last):
-        if isinstance(item, Turn) and item.input_kind in _ROUTINE and not _describe_changes(item):
+        if (
+            isinstance(item, Turn)
+            and item.input_kind in trace.protocols.periodic_kinds
+            and not _describe_changes(trace, item)
+        ):
             omitted += 1
             continue
         texts = (
@@ -104,24 +113,24 @@ def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
     delivery = trace.message(turn.trigger)
     if delivery is not None:
         arrow = f"{escape_identifier(turn.sender)}->>{escape_identifier(turn.node)}"
-        yield f"{arrow}: {_wrap_label(_message_label(delivery.sent))}"
-    if changes := _describe_changes(turn):
+        yield f"{arrow}: {_wrap_label(_message_label(trace, delivery.sent))}"
+    if changes := _describe_changes(trace, turn):
         yield f"Note over {escape_identifier(turn.node)}: {escape_mermaid(f'{turn.node} {changes}')}"
     for sent in turn.sent:
         end = trace.message(sent.number)
-        if end is not None and end.lost is not None and sent.kind not in _ROUTINE:
+        if end is not None and end.lost is not None and sent.kind not in trace.protocols.periodic_kinds:
             arrow = f"{escape_identifier(sent.sender)}-x{escape_identifier(sent.receiver)}"
-            yield f"{arrow}: {_wrap_label(f'{_message_label(sent)}, {describe_loss(end.lost)}')}"
+            yield f"{arrow}: {_wrap_label(f'{_message_label(trace, sent)}, {describe_loss(end.lost)}')}"
 
 
-def _describe_changes(turn: Turn) -> str:
+def _describe_changes(trace: RunTrace, turn: Turn) -> str:
     """Describe the effects if the node changed its role or leader or truncated its log. Otherwise return ""."""
     changed = turn.change("role") is not None or turn.change("leader") is not None or turn.truncated is not None
-    return describe_effects(turn) if changed else ""
+    return describe_effects(trace.protocols, turn) if changed else ""
 
 
-def _message_label(sent: SentMessage) -> str:
-    return f"{sent.kind} {message_content(sent)}"
+def _message_label(trace: RunTrace, sent: SentMessage) -> str:
+    return f"{sent.kind} {message_content(trace.protocols, sent)}"
 
 
 def _wrap_label(text: str) -> str:

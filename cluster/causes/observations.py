@@ -1,7 +1,7 @@
 """Converts single trace records (turns, messages, losses, faults and gaps) to claims.
 
-A claim is one checkable statement of a `why` answer (see `claims`). A turn is one node's handling of one input, and
-`Turn.input_kind` is the kind of that input. A gap is a period that is missing from a node's trace.
+A claim is one checkable statement of a `why` answer (see `claims`). A turn is one node's handling of one input.
+A gap is a period that is missing from a node's trace.
 """
 
 from __future__ import annotations
@@ -18,69 +18,30 @@ from cluster.causes.claims import (
     Losses,
     MessageInput,
     MessageSummary,
-    Operation,
     TraceIncomplete,
 )
+from cluster.causes.explainer import ProtocolSet
 from cluster.causes.trace import Gap, RunTrace
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order
-from cluster.core.gossip.messages import GossipMessage
-from cluster.core.kv.ops import Cas, Delete, Get, InSession, Put
-from cluster.core.raft.messages import (
-    AppendEntries,
-    AppendEntriesResponse,
-    InstallSnapshot,
-    RaftMessage,
-    RequestVote,
-    RequestVoteResponse,
-)
-from cluster.core.raft.ready import Froze, Persisted, RoleChanged, Tick, VoteDecided
+from cluster.core.effects import FromClients, FromGossip, FromPeer, Met, Order, Retune
+from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
-from cluster.telemetry.turns import DISK, GOSSIP, RECORD, START, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import DISK, RECORD, START, ExternalEvent, LostMessage, SentMessage, Turn
 
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def entries_carried(sent: SentMessage) -> tuple[int, int] | None:
-    """Return the first and last index of the entries in a message, or None if it has none."""
-    return _entry_range(sent.message)
-
-
-def _entry_range(message: RaftMessage | GossipMessage) -> tuple[int, int] | None:
-    if not isinstance(message, AppendEntries) or not message.entries:
-        return None
-    return message.prev_index + 1, message.prev_index + len(message.entries)
-
-
-def summarize(sent: SentMessage) -> MessageSummary:
+def summarize(protocols: ProtocolSet, sent: SentMessage) -> MessageSummary:
     """Describe a message without its payload."""
-    return _summarize(sent.number, sent.kind, sent.sender, sent.receiver, sent.message)
+    return protocols.summarize(MessageSummary(sent.number, sent.kind, sent.sender, sent.receiver), sent.message)
 
 
-def _summarize(
-    number: int, kind: str, sender: NodeId, receiver: NodeId, message: RaftMessage | GossipMessage
-) -> MessageSummary:
-    summary = MessageSummary(number, kind, sender, receiver, getattr(message, "term", 0))
-    match message:
-        case RequestVote():
-            return replace(summary, candidate_log=(message.last_index, message.last_term))
-        case RequestVoteResponse():
-            return replace(summary, granted=message.granted)
-        case AppendEntries():
-            return replace(summary, entries=_entry_range(message), commit=message.commit)
-        case AppendEntriesResponse():
-            return replace(summary, accepted=message.accepted, match_index=message.match_index)
-        case InstallSnapshot():
-            return replace(summary, snapshot_index=message.index)
-    return summary
-
-
-def sent_claims(turn: Turn) -> list[claims.MessagesSent]:
-    """List the Raft messages that a turn sent, with equal messages to different receivers in one claim."""
+def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]:
+    """List the messages that a turn sent, except background traffic. Equal messages share one claim."""
     groups: dict[MessageSummary, list[MessageSummary]] = {}
     for sent in turn.sent:
-        if sent.kind != GOSSIP:
-            summary = summarize(sent)
+        if sent.kind not in protocols.background_kinds:
+            summary = summarize(protocols, sent)
             groups.setdefault(replace(summary, id=0, receiver=""), []).append(summary)
     return [
         claims.MessagesSent(turn.step, tuple(group), after_write=turn.input_kind == DISK) for group in groups.values()
@@ -111,97 +72,18 @@ def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[i
     return [(group[0].step, Losses(tuple([lost.number for lost in group]), *key)) for key, group in groups.items()]
 
 
-# ---- client requests -------------------------------------------------------------------------------------------------
-
-
-def requests_of(turn: Turn) -> tuple[FromClient, ...]:
-    """Return the client requests that a turn handled."""
-    inputs = turn.input.requests if isinstance(turn.input, FromClients) else (turn.input,)
-    return tuple([request for request in inputs if isinstance(request, FromClient)])
-
-
-def operation_of(request: FromClient) -> object:
-    """Return a request's operation without its session wrapper."""
-    return request.operation.write if isinstance(request.operation, InSession) else request.operation
-
-
-def summarize_operation(operation: object) -> Operation:
-    """Describe an operation by its name, key and value."""
-    inner = operation.write if isinstance(operation, InSession) else operation
-    key = inner.key if isinstance(inner, Put | Get | Cas | Delete) else None
-    value = inner.value if isinstance(inner, Put | Cas) else None
-    return Operation(type(inner).__name__, key, value)
-
-
 # ---- turns -----------------------------------------------------------------------------------------------------------
 
 
-def is_election_timeout(turn: Turn) -> bool:
-    """Check whether the election timer expired in a turn.
-
-    A change of the election deadline is not enough: a new process and a leader that steps down also set a deadline,
-    although no election timer was running before.
-    """
-    role = turn.change("role")
-    timer = turn.change("election_due_us")
-    return (
-        turn.input_kind == TIMER
-        and timer is not None
-        and timer.before is not None
-        and (role is None or role.before != "leader")
-    )
-
-
-def effects_of(turn: Turn) -> Effects:
-    """Return the changes that a turn caused.
-
-    START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
-    """
-    if turn.input_kind in (START, RECORD):
-        return Effects()
-    leader = turn.change("leader")
-    commit = turn.change("commit")
-    votes = [report for report in turn.reports if isinstance(report, VoteDecided)]
-    follows = None
-    if leader is not None and isinstance(leader.after, str) and leader.after != turn.node:
-        follows = leader.after
-    return Effects(
-        role=_role_change(turn),
-        follows=follows,
-        votes=tuple([claims.VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
-        truncated=turn.truncated,
-        commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
-    )
-
-
-def _role_change(turn: Turn) -> claims.RoleChange | None:
-    role = turn.change("role")
-    if role is None:
-        return None
-    report = next((report for report in reversed(turn.reports) if isinstance(report, RoleChanged)), None)
-    if report is None:
-        return claims.RoleChange(str(role.before), str(role.after), 0, None)
-    return claims.RoleChange(str(role.before), str(role.after), report.term, report.cause)
-
-
-def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
-    """Describe the input of a turn. `sent` is the message that it received, if the trace contains the sending."""
+def _input_of(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Input:
     if turn.input_kind == START:
         return claims.StartInput()
     match turn.input:
         case FromPeer() | FromGossip():
-            summary = _summarize(
-                0 if sent is None else sent.number, turn.input_kind, turn.sender, turn.node, turn.input.message
-            )
-            responses = (outgoing.message for outgoing in turn.sent if outgoing.receiver == turn.sender)
-            return MessageInput(
-                summary,
-                rejected=any(
-                    isinstance(outgoing, AppendEntriesResponse) and not outgoing.accepted for outgoing in responses
-                ),
-            )
+            summary = MessageSummary(message_id, turn.input_kind, turn.sender, turn.node)
+            return MessageInput(protocols.summarize(summary, turn.input.message))
         case Tick():
-            return claims.TimerInput(is_election_timeout(turn))
+            return claims.TimerInput()
         case Persisted():
             return claims.DiskInput()
         case Froze(gap_us=gap_us):
@@ -210,19 +92,26 @@ def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
             return claims.OperatorInput(verb, argument)
         case Met(nodes=nodes):
             return claims.PeersInput(nodes)
-    requests = requests_of(turn)
-    return claims.ClientInput(summarize_operation(requests[0].operation) if requests else None, len(requests))
+        case Retune():
+            return claims.TuneInput()
+    return claims.ClientInput(None, len(turn.input.requests) if isinstance(turn.input, FromClients) else 1)
+
+
+def input_and_effects(protocols: ProtocolSet, turn: Turn, message_id: int = 0) -> Handled:
+    """Describe a turn without consulting the trace. `message_id` is that of the message that it received, if known."""
+    handled = Handled(turn.step, turn.node, _input_of(protocols, turn, message_id), Effects())
+    for explainer in protocols.explainers:
+        handled = explainer.refine(handled, turn)
+    return handled
 
 
 def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
-    """Describe a turn that handled an input."""
+    """Describe a turn that handled an input. Mark a duplicate message, and omit effects that a gap makes uncertain."""
     delivery = trace.message(turn.trigger)
-    input = input_of(turn, None if delivery is None else delivery.sent)
-    if delivery is not None and isinstance(input, MessageInput):
-        input = replace(input, duplicate_of=_earlier_copy(trace, turn, delivery.sent))
-    return Handled(
-        turn.step, turn.node, input, effects_of(turn) if trace.gap_at(turn.node, turn.step) is None else None
-    )
+    handled = input_and_effects(trace.protocols, turn, 0 if delivery is None else turn.trigger)
+    if delivery is not None and isinstance(handled.input, MessageInput):
+        handled = replace(handled, input=replace(handled.input, duplicate_of=_earlier_copy(trace, turn, delivery.sent)))
+    return handled if trace.gap_at(turn.node, turn.step) is None else replace(handled, effects=None)
 
 
 def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
@@ -251,30 +140,7 @@ def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
     )
 
 
-# ---- nodes, faults and processes -------------------------------------------------------------------------------------
-
-
-def node_status(trace: RunTrace, node: NodeId, step: int) -> claims.NodeStatus | TraceIncomplete:
-    """Describe a node's state after `step`, or the gap that hides it."""
-    gap = trace.gap_at(node, step)
-    if gap is not None:
-        return gap_claim(gap, step)
-    vote = trace.value(node, "vote", step)
-    leader = trace.value(node, "leader", step)
-    process = trace.process_state(node, step)
-    return claims.NodeStatus(
-        step=step,
-        node=node,
-        process="up" if process == "starting" else process,
-        role=str(trace.value(node, "role", step)),
-        term=trace.int_value(node, "term", step),
-        vote=vote if isinstance(vote, str) else None,
-        leader=leader if isinstance(leader, str) else None,
-        last_index=trace.int_value(node, "last_index", step),
-        last_term=trace.int_value(node, "last_term", step),
-        durable_index=trace.int_value(node, "durable_index", step),
-        commit=trace.int_value(node, "commit", step),
-    )
+# ---- faults and processes --------------------------------------------------------------------------------------------
 
 
 def claim_of_external_event(external_event: ExternalEvent) -> Claim:
@@ -287,3 +153,8 @@ def claim_of_external_event(external_event: ExternalEvent) -> Claim:
     if isinstance(event, LightChanged):
         return claims.InvariantViolated(external_event.step, event.light, event.evidence)
     return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.why)
+
+
+def node_states(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+    """Describe a node's state after `step` in each protocol that has a one-line status."""
+    return [claim for explainer in trace.protocols.explainers for claim in explainer.status(trace, node, step)]

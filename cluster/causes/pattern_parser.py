@@ -1,6 +1,6 @@
 """Parses search patterns: `role leader of n4`, `RequestVote from n4 lost`, `commit 21`.
 
-Shorthands such as `leader` and `election`, and etcd's message names such as `MsgVote`, are accepted too.
+The names of the messages and events come from the protocols of the run.
 """
 
 from __future__ import annotations
@@ -11,70 +11,16 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.patterns import (
-    BECOMES,
-    EVENT_DESCRIPTIONS,
-    MESSAGE,
-    OPERATORS,
-    PARTITION,
-    Condition,
-    Pattern,
-    Targets,
-)
+from cluster.causes.explainer import Argument, EventType, ProtocolSet
+from cluster.causes.patterns import BECOMES, MESSAGE, OPERATORS, Condition, Pattern, Targets, event_types
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import is_node_id
-from cluster.telemetry.turns import (
-    APPEND,
-    APPEND_RESPONSE,
-    HEARTBEAT,
-    HEARTBEAT_RESPONSE,
-    MESSAGE_FIELDS,
-    MESSAGE_KINDS,
-    PRE_VOTE,
-    PRE_VOTE_RESPONSE,
-    REQUEST_VOTE,
-    SNAPSHOT,
-    TIMEOUT_NOW,
-    VOTE_RESPONSE,
-)
 
 NUMBER = re.compile(r"[0-9]{1,12}\Z")
 ROLES: Final = ("leader", "followers")
-_EVENTS_WITH_KEYS = ("get", "put", "cas")
-_EVENT_VALUES = {"role": ("leader", "candidate", "precandidate", "follower"), "term": (), "commit": (), "fault": ()}
 _OPERATOR = re.compile(r"([!<>]=|[=<>])")
 _BOOLEANS = {"yes": 1, "no": 0, "true": 1, "false": 0}
-_KINDS: Final = {
-    **{kind.lower(): kind for kind in MESSAGE_KINDS},
-    "msgvote": REQUEST_VOTE,
-    "msgvoteresp": VOTE_RESPONSE,
-    "msgprevote": PRE_VOTE,
-    "msgprevoteresp": PRE_VOTE_RESPONSE,
-    "msgapp": APPEND,
-    "msgappresp": APPEND_RESPONSE,
-    "msgheartbeat": HEARTBEAT,
-    "msgheartbeatresp": HEARTBEAT_RESPONSE,
-    "msgsnap": SNAPSHOT,
-    "msgtimeoutnow": TIMEOUT_NOW,
-}
-# Words that imply a value: `leader` means `role leader`.
-_SHORTHANDS: Final = {
-    "leader": ("role", "leader"),
-    "candidate": ("role", "candidate"),
-    "election": ("role", "candidate"),
-    "partition": ("fault", PARTITION),
-}
-_EVENT_ALIASES: Final = {
-    "rejected": "refused",
-    "reject": "refused",
-    "truncate": "cut",
-    "truncated": "cut",
-    "kill": "crash",
-}
-_DISPLAY_NAMES: Final = {"refused": "rejected", "cut": "truncate"}
-# The event names that completion and error messages offer.
-EVENT_NAMES: Final = (*(_DISPLAY_NAMES.get(name, name) for name in EVENT_DESCRIPTIONS), *_SHORTHANDS)
 
 
 class WordReader:
@@ -93,6 +39,11 @@ class WordReader:
     def after(self) -> str:
         """The normalized word after the next one, or ""."""
         return self._words[1].key if len(self._words) > 1 else ""
+
+    @property
+    def column(self) -> int:
+        """The column of the next word, or the one after the end of the line."""
+        return self._words[0].column if self._words else len(self.text) + 1
 
     def take(self, expected: str) -> Word:
         """Consume and return the next word. At the end of the line, raise an error that names `expected`."""
@@ -121,33 +72,35 @@ class WordReader:
             raise UsageError(f"column {self._words[0].column}: unexpected argument {self._words[0].text!r}")
 
 
-def read_pattern(line: WordReader) -> Pattern:
+def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     """Parse a pattern. The forms are:
 
     - `KIND [from NODES] [to NODES] [lost] [with FIELD > 1 and …]`
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
     """
-    if is_node_id(line.next):
-        return _pattern_of_node(line, line.take(""))
+    start = line.column - 1
+    node = line.take("") if is_node_id(line.next) else None
+    pattern = _read_event(line, protocols, () if node is None else (node.key,))
+    if pattern is not None:
+        return replace(pattern, text=_pattern_text(line, start))
+    if node is not None:
+        if line.next:
+            raise invalid_word(line.take(""), "an event", event_names(protocols))
+        return Pattern(text=node.text, what=BECOMES, of=(node.key,))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
-    start = first.column - 1
-    event = _EVENT_ALIASES.get(first.key, first.key)
-    if event in EVENT_DESCRIPTIONS or event in _SHORTHANDS:
-        what, value = _SHORTHANDS.get(event) or (event, _parse_event_value(line, event))
-        of = read_targets(line) if line.skip("of") else ()
-        return Pattern(text=_pattern_text(line, start), what=what, value=value, of=of)
-    if first.key not in (MESSAGE, *_KINDS):
-        raise invalid_word(first, "a message type or an event", (*MESSAGE_KINDS, MESSAGE, *EVENT_NAMES))
+    kinds = {name.lower(): kind.name for kind in protocols.message_kinds.values() for name in (kind.name, kind.alias)}
+    if first.key not in (MESSAGE, *kinds):
+        raise invalid_word(first, "a message type or an event", pattern_names(protocols))
     sender = read_targets(line) if line.skip("from") else ()
     receiver = read_targets(line) if line.skip("to") else ()
     sender = sender or (read_targets(line) if line.skip("from") else ())
     lost = line.skip("lost", "dropped")
-    conditions = tuple(_conditions(line)) if line.skip("with") else ()
+    conditions = tuple(_conditions(line, protocols.message_fields)) if line.skip("with") else ()
     return Pattern(
         text=_pattern_text(line, start),
         what=MESSAGE,
-        kinds=(_KINDS[first.key],) if first.key in _KINDS else (),
+        kinds=(kinds[first.key],) if first.key in kinds else (),
         sender=sender,
         receiver=receiver,
         lost=lost,
@@ -155,29 +108,48 @@ def read_pattern(line: WordReader) -> Pattern:
     )
 
 
-def _pattern_of_node(line: WordReader, node: Word) -> Pattern:
-    """Parse a pattern that starts with a node: `n4`, `n4 candidate`."""
-    if line.next not in (*EVENT_DESCRIPTIONS, *_EVENT_ALIASES, *_SHORTHANDS):
-        return Pattern(text=node.text, what=BECOMES, of=(node.key,))
-    return replace(read_pattern(line), text=_pattern_text(line, node.column - 1), of=(node.key,))
+def event_names(protocols: ProtocolSet) -> tuple[str, ...]:
+    """Return the names of the events and their shorthands, for completion and error messages."""
+    events = event_types(protocols).values()
+    return (*(event.name for event in events), *(word for event in events for word, _ in event.shorthands))
+
+
+def pattern_names(protocols: ProtocolSet) -> tuple[str, ...]:
+    """Return the words with which a pattern can start, other than node names."""
+    return (*protocols.message_kinds, MESSAGE, *event_names(protocols))
+
+
+def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pattern | None:
+    """Parse an event, or return None if the next word names none. `nodes` holds the node that preceded it, if any."""
+    for event in event_types(protocols).values():
+        pattern = Pattern(text="", what=event.name, of=nodes)
+        shorthands = dict(event.shorthands)
+        if line.next in shorthands:
+            value = shorthands[line.take("").key]
+        elif not line.skip(event.name, *event.aliases):
+            continue
+        elif event.read is not None:
+            return event.read(line, pattern)
+        else:
+            value = _read_event_value(line, event)
+        named = read_targets(line) if line.skip("of") else ()
+        return replace(pattern, value=value, of=nodes or named)
+    return None
 
 
 def _pattern_text(line: WordReader, start: int) -> str:
     return " ".join(line.text[start:].split())
 
 
-def _parse_event_value(line: WordReader, event: str) -> str:
-    if line.next in ("", "of"):
+def _read_event_value(line: WordReader, event: EventType) -> str:
+    if line.next in ("", "of") or not (event.argument or event.choices):
         return ""
-    if event in _EVENTS_WITH_KEYS:
-        return line.take("a key").text
-    if event not in _EVENT_VALUES:
-        return ""
-    names = _EVENT_VALUES[event]
-    word = line.take("a value")
-    if names and word.key not in names:
-        raise invalid_word(word, f"a role ({', '.join(names)})", names)
-    if not names and not NUMBER.match(word.text.lstrip("#")):
+    word = line.take("")
+    if event.argument is Argument.KEY:
+        return word.text
+    if event.choices and word.key not in event.choices:
+        raise invalid_word(word, f"a {event.name} ({', '.join(event.choices)})", event.choices)
+    if event.argument is Argument.NUMBER and not NUMBER.match(word.text.lstrip("#")):
         raise invalid_word(word, "a number")
     return word.key.lstrip("#")
 
@@ -192,7 +164,7 @@ def read_targets(line: WordReader) -> Targets:
     return atoms
 
 
-def _conditions(line: WordReader) -> list[Condition]:
+def _conditions(line: WordReader, fields: Sequence[str]) -> list[Condition]:
     """Parse conditions such as `term > 1 and granted = yes`. Spaces around an operator are optional."""
     conditions = []
     while True:
@@ -201,8 +173,8 @@ def _conditions(line: WordReader) -> list[Condition]:
         while len(pieces) < 3:
             pieces += [piece for piece in _OPERATOR.split(line.take("a comparison such as '> 1'").text) if piece]
         field, operator, value, *more = pieces
-        if field not in MESSAGE_FIELDS:
-            raise invalid_word(Word(field, word.column), "a message field", MESSAGE_FIELDS)
+        if field not in fields:
+            raise invalid_word(Word(field, word.column), "a message field", fields)
         if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER.match(value)):
             raise invalid_word(Word(" ".join(pieces), word.column), "a comparison such as 'term > 1'")
         conditions.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))

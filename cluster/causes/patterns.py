@@ -1,23 +1,24 @@
 """Search patterns, and matching them against a trace: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`.
 
+A turn is one node's handling of one input, and a step is one numbered event of the run.
 For an input (a message, timer, disk write or request), the debugger stops just before the matching step. For an effect,
 it stops after the step. Roles are resolved per step: `from leader` matches any node that considered itself leader then.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
+from functools import cache
 from typing import Final
 
 import msgspec
 
 from cluster.causes.claims import MessageLost
 from cluster.causes.descriptions import describe_external_event, describe_turn
-from cluster.causes.observations import operation_of, requests_of, responsible_fault, summarize
+from cluster.causes.explainer import Argument, EventType, ProtocolSet
+from cluster.causes.observations import responsible_fault, summarize
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
-from cluster.core.kv.ops import Cas, Get, Put
-from cluster.core.raft.ready import VoteDecided
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
@@ -35,27 +36,6 @@ OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
     "<=": lambda a, b: a <= b,
     ">=": lambda a, b: a >= b,
 }
-# The events, other than messages, that a pattern can match, with their descriptions.
-EVENT_DESCRIPTIONS: Final = {
-    "role": "a node becomes leader, candidate, precandidate or follower",
-    "term": "a node enters a term",
-    "vote": "a node grants a vote",
-    "refused": "a node rejects a vote request",
-    "commit": "a node's commit index reaches an entry",
-    "cut": "a node truncates its log",
-    "timer": "a timer fires",
-    "disk": "a disk write completes",
-    "request": "a node receives a client request",
-    "get": "a node receives a read",
-    "put": "a node receives a write",
-    "cas": "a node receives a compare-and-swap",
-    "start": "a process starts",
-    "crash": "a process exits",
-    "pause": "a process is paused",
-    "fault": "a fault begins",
-}
-_OPERATIONS: Final[dict[str, type[Get | Put | Cas]]] = {"get": Get, "put": Put, "cas": Cas}
-_INPUT_OF_EVENT = {"timer": TIMER, "disk": DISK, "request": REQUEST, **dict.fromkeys(_OPERATIONS, REQUEST)}
 _PROCESS_STATE_OF_EVENT = {"start": "up", "crash": "down", "pause": "paused"}
 
 
@@ -76,6 +56,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
         kinds: The message kinds to match; empty for any.
         value: The event's argument, such as a role, an index or a key; "" for any.
         of: The nodes at which the event occurs; empty for any.
+        subjects: The nodes that the event is about, such as the suspected ones; empty for any.
     """
 
     text: str
@@ -87,6 +68,12 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
     conditions: tuple[Condition, ...] = ()
     value: str = ""
     of: Targets = ()
+    subjects: Targets = ()
+
+    @property
+    def nodes(self) -> Targets:
+        """All nodes and roles that the pattern names."""
+        return (*self.subjects, *self.of, *self.sender, *self.receiver)
 
 
 class Hit(msgspec.Struct, frozen=True):
@@ -96,6 +83,29 @@ class Hit(msgspec.Struct, frozen=True):
     stop_step: int = msgspec.field(name="stand")
     text: str
     message: int = 0
+
+
+def _has_input_kind(turn: Turn, pattern: Pattern) -> bool:
+    return turn.input_kind == pattern.what
+
+
+# The events that every run has. Those without `matches` happen outside the nodes.
+_COMMON_EVENTS: Final = (
+    EventType(TIMER, "a timer fires", _has_input_kind, is_input=True),
+    EventType(DISK, "a disk write completes", _has_input_kind, is_input=True),
+    EventType(REQUEST, "a node receives a client request", _has_input_kind, is_input=True),
+    EventType("start", "a process starts"),
+    EventType("crash", "a process exits", aliases=("kill",)),
+    EventType("pause", "a process is paused"),
+    EventType("fault", "a fault begins", argument=Argument.NUMBER, shorthands=((PARTITION, PARTITION),)),
+)
+
+
+@cache
+def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
+    """Return the events, other than messages, that a pattern can match, by name."""
+    own = [event for explainer in protocols.explainers for event in explainer.events]
+    return {event.name: event for event in (*own, *_COMMON_EVENTS)}
 
 
 def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
@@ -109,9 +119,10 @@ def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
             if record.step > after and _matches_external_event(record, pattern)
         )
     else:
+        is_input = pattern.what != BECOMES and event_types(trace.protocols)[pattern.what].is_input
         for turn in trace.turns_after(after):
             if _matches_turn(trace, turn, pattern):
-                yield _hit_of_turn(trace, turn, before=pattern.what in _INPUT_OF_EVENT)
+                yield _hit_of_turn(trace, turn, before=is_input)
 
 
 def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
@@ -124,7 +135,7 @@ def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
 
 
 def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
-    return _is_among_targets(trace, turn.node, pattern.of, turn.step) and matches_event(turn, pattern)
+    return _is_among_targets(trace, turn.node, pattern.of, turn.step) and matches_event(trace.protocols, turn, pattern)
 
 
 # ---- messages --------------------------------------------------------------------------------------------------------
@@ -145,7 +156,7 @@ def _hits_of_lost(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit
 
 
 def _hit_of_loss(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
-    text = render(MessageLost(lost.step, summarize(sent), lost.why, responsible_fault(trace, lost)))
+    text = render(MessageLost(lost.step, summarize(trace.protocols, sent), lost.why, responsible_fault(trace, lost)))
     return Hit(lost.step, lost.step, text, sent.number)
 
 
@@ -175,47 +186,17 @@ def _is_among_targets(trace: RunTrace, node: NodeId, targets: Targets, step: int
     return ("leader" in targets and leads) or ("followers" in targets and not leads)
 
 
-def matches_event(turn: Turn, pattern: Pattern) -> bool:
+def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     """Check whether a turn contains the pattern's event, regardless of the node."""
-    what = pattern.what
-    value = pattern.value
-    if what in _INPUT_OF_EVENT:
-        return turn.input_kind == _INPUT_OF_EVENT[what] and (
-            what not in _OPERATIONS or _has_request(turn, _OPERATIONS[what], value)
-        )
-    if what == "cut":
-        return turn.truncated is not None
-    if what in ("vote", "refused"):
-        granted = what == "vote"
-        return any(
-            isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports
-        )
-    if what == BECOMES:
+    if pattern.what == BECOMES:
         return turn.change("role") is not None or turn.change("leader") is not None
-    changed = turn.change(what)
-    if changed is None:
-        return False
-    if what == "commit" and value:
-        return (
-            isinstance(changed.after, int)
-            and isinstance(changed.before, int)
-            and changed.before < int(value) <= changed.after
-        )
-    return not value or str(changed.after) == value
-
-
-def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
-    """Check whether a turn handled a `kind` request for `key`. Workload keys have prefixes, so a suffix matches."""
-    operations = [operation_of(request) for request in requests_of(turn)]
-    return any(
-        isinstance(operation, kind) and (not key or f"/{operation.key}".endswith(f"/{key}")) for operation in operations
-    )
+    matches = event_types(protocols)[pattern.what].matches
+    return matches is not None and matches(turn, pattern)
 
 
 def _hit_of_turn(trace: RunTrace, turn: Turn, *, before: bool) -> Hit:
-    delivery = trace.message(turn.trigger)
-    sent = None if delivery is None else delivery.sent
-    return Hit(turn.step, turn.step - before, describe_turn(turn, sent), 0 if sent is None else sent.number)
+    message_id = turn.trigger if trace.message(turn.trigger) else 0
+    return Hit(turn.step, turn.step - before, describe_turn(trace, turn), message_id)
 
 
 # ---- faults and processes --------------------------------------------------------------------------------------------

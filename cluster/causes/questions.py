@@ -1,20 +1,17 @@
 """Answers `why PATTERN`, and describes the events and node states of one step.
 
-An answer covers the run up to the step at which the question is asked.
+An answer is a list of claims (checkable statements). It covers the run up to the step at which the question is asked.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from cluster.causes import claims
 from cluster.causes.claims import Claim
-from cluster.causes.observations import claim_of_external_event, claim_of_turn, gap_claim, node_status, sent_claims
+from cluster.causes.observations import claim_of_external_event, claim_of_turn, gap_claim, sent_claims
 from cluster.causes.patterns import BECOMES, Hit, Pattern, find_hits, matching_turn
-from cluster.causes.raft.commitment import why_committed
-from cluster.causes.raft.vote_rejections import why_vote_rejected
-from cluster.causes.reasons import shorten_chain
-from cluster.causes.silence import gap_claims, silent_peers
+from cluster.causes.silence import faults_on, gap_claims
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import message_outcome, why_message, why_step, why_turn
 from cluster.core.raft.ready import Persisted
@@ -25,21 +22,23 @@ from cluster.telemetry.turns import ExternalEvent, Turn
 
 def why_newest(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
-    if pattern.what == "commit" and pattern.value:
-        # Default to the leader, which decides what is committed.
-        targets = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
-        answer = [claim for node in targets for claim in why_committed(trace, node, int(pattern.value), step)]
-        if answer or pattern.of:
-            return list(dict.fromkeys(answer))
+    for explainer in trace.protocols.explainers:
+        if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
+            return list(dict.fromkeys(own_answer))
     concerned = resolve_targets(trace, pattern.of, nodes, step) if pattern.of else list(nodes)
-    if pattern.what == "refused":
-        answer = why_vote_rejected(trace, tuple(concerned), step) if concerned else []
-    else:
-        answer = _why_newest_hit(trace, pattern, step)
-    if not answer:
-        return []
-    gaps = gap_claims(trace, concerned, answer[0].step, step)  # a gap may hide a newer match
+    answer = _why_newest_hit(trace, pattern, step)
+    gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
+    if pattern.what == BECOMES:
+        answer += _current_condition(trace, pattern.of[0], nodes, step)
     return list(dict.fromkeys([*answer, *gaps]))
+
+
+def _current_condition(trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
+    """Describe what affects a node at `step`: each protocol's findings, then the active faults."""
+    for explainer in trace.protocols.explainers:
+        yield from explainer.diagnose_node(trace, node, nodes, step)
+    for began_step, fault in faults_on(trace, (node,), step, step):
+        yield claims.FaultActive(began_step, node, fault.id, fault.text, step)
 
 
 def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
@@ -55,8 +54,6 @@ def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]
     turn = matching_turn(trace, pattern, newest)
     if turn is None:
         return [claim_of_external_event(external_event) for external_event in trace.events_at(newest.step)]
-    if pattern.what == BECOMES:  # also explain why the node has not changed since
-        return [*why_turn(trace, turn), *_silent_peers_of_leader(trace, turn.node, step)]
     return why_turn(trace, turn)
 
 
@@ -69,7 +66,7 @@ def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
     events = [claim_of_external_event(record) for record in trace.events_at(step)]
     for turn in trace.turns_at(step):
-        events += [claim_of_turn(trace, turn), *sent_claims(turn)]
+        events += [claim_of_turn(trace, turn), *trace.protocols.event_claims(turn), *sent_claims(trace.protocols, turn)]
     return [
         *events,
         *(
@@ -105,33 +102,6 @@ def _is_crash_after(trace: RunTrace, external_event: ExternalEvent, turn: Turn) 
     if not isinstance(event, ProcessChanged) or event.node != turn.node or event.state != "down":
         return False
     return external_event.step > turn.step or trace.process_state(turn.node, turn.step) == "down"
-
-
-def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[Claim]:
-    """Describe the state of these nodes and, for each leader among them, its unresponsive peers."""
-    answer: list[Claim] = [node_status(trace, node, step) for node in nodes]
-    for node in nodes:
-        answer += _silent_peers_of_leader(trace, node, step)
-    for node in nodes:
-        process = _last_process_change(trace, node, step)
-        if process is not None and trace.process_state(node, step) != "up":
-            answer.append(claim_of_external_event(process))
-    return shorten_chain(answer)
-
-
-def _silent_peers_of_leader(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
-    """If `node` is a leader at `step`, list the peers from which it has received nothing for a long time."""
-    turns = trace.turns_of(node, step)
-    if not turns or trace.value(node, "role", step) != "leader" or trace.gap_at(node, step) is not None:
-        return []
-    return list(silent_peers(trace, turns[-1], trace.last_change(node, "role", step)))
-
-
-def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEvent | None:
-    earlier = (record for record in reversed(trace.events) if record.step <= step)
-    return next(
-        (record for record in earlier if isinstance(record.event, ProcessChanged) and record.event.node == node), None
-    )
 
 
 def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:

@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.claims import Claim, Omitted, TraceIncomplete, message_of
+from cluster.causes.claims import Claim, Omitted, TraceIncomplete
 from cluster.causes.rendering import render
 
 REASONS_MAX: Final = 16
@@ -24,7 +24,7 @@ class Reason(msgspec.Struct, frozen=True):
 
 def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
     """Render claims."""
-    return tuple([Reason(claim.step, render(claim), message_of(claim), claim) for claim in claims])
+    return tuple([Reason(claim.step, render(claim), claim.selected_message, claim) for claim in claims])
 
 
 def shorten_chain(claims: Iterable[Claim]) -> list[Claim]:

@@ -16,7 +16,7 @@ from cluster.causes.descriptions import describe_loss, describe_turn
 from cluster.causes.export import Export
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId, sorted_by_number
-from cluster.telemetry.turns import GOSSIP, SentMessage, Turn
+from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_line
 
 # How ShiViz finds events, hosts and clocks.
@@ -45,28 +45,35 @@ def _events(trace: RunTrace, first: int, last: int) -> Iterator[tuple[str, NodeI
         clock = clocks.setdefault(turn.node, {})
         for node, count in sent.pop(turn.trigger, {}).items():
             clock[node] = max(count, clock.get(node, 0))
-        if _is_shown(turn):
+        if _is_shown(trace, turn):
             clock[turn.node] = clock.get(turn.node, 0) + 1
             yield _text(trace, turn), turn.node, {node: clock[node] for node in sorted_by_number(clock)}
         known = dict(clock)
         for message in turn.sent:
-            if message.kind != GOSSIP:
+            if message.kind not in trace.protocols.background_kinds:
                 sent[message.number] = known
 
 
-def _is_shown(turn: Turn) -> bool:
-    """Check whether the node received or sent a Raft message, or changed its role."""
-    received = bool(turn.sender) and turn.input_kind != GOSSIP
-    return received or any(message.kind != GOSSIP for message in turn.sent) or turn.change("role") is not None
+def _is_shown(trace: RunTrace, turn: Turn) -> bool:
+    """Check whether the node changed its role, or received or sent a message other than background traffic."""
+    received = bool(turn.sender) and turn.input_kind not in trace.protocols.background_kinds
+    return (
+        received
+        or any(message.kind not in trace.protocols.background_kinds for message in turn.sent)
+        or turn.change("role") is not None
+    )
 
 
 def _text(trace: RunTrace, turn: Turn) -> str:
-    delivery = trace.message(turn.trigger)
     lost_by_cause: dict[tuple[str, str], list[SentMessage]] = {}
     for message in turn.sent:
-        if message.kind != GOSSIP and (end := trace.message(message.number)) is not None and end.lost is not None:
+        if (
+            message.kind not in trace.protocols.background_kinds
+            and (end := trace.message(message.number)) is not None
+            and end.lost is not None
+        ):
             lost_by_cause.setdefault((message.kind, describe_loss(end.lost)), []).append(message)
-    text = describe_turn(turn, None if delivery is None else delivery.sent)
+    text = describe_turn(trace, turn)
     for (kind, why), sent in lost_by_cause.items():
         receivers = ", ".join([lost.receiver for lost in sent])
         ids = ", ".join([f"m{lost.number}" for lost in sent])

@@ -1,5 +1,8 @@
 """The indexed trace of a run: look up the events of a step, the fate of a message, or the last change of a field.
 
+A step is one numbered event of the run, and a turn is one node's handling of one input. A node's first turn has the
+input kind START (its process started) or RECORD (tracing began on a running process), and reports its whole state.
+
 Invariant: records are appended in the order in which they occurred, so an answer about past steps stays true.
 """
 
@@ -8,16 +11,15 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from operator import attrgetter, itemgetter
+from typing import TypeVar, cast
 
 import msgspec
 
-from cluster.causes.raft.log_replay import LogReplay
-from cluster.core.raft.ready import MembershipChanged, Persisted, Tick
+from cluster.causes.explainer import ProtocolSet, TraceIndex
+from cluster.core.raft.ready import Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import (
-    FIELDS,
-    NEW_NODE,
     RECORD,
     START,
     ExternalEvent,
@@ -32,6 +34,7 @@ from cluster.telemetry.turns import (
 )
 
 _step = attrgetter("step")
+IndexT = TypeVar("IndexT", bound=TraceIndex)
 
 
 class TracedMessage(msgspec.Struct, frozen=True, gc=False):
@@ -64,12 +67,12 @@ class Gap(msgspec.Struct, frozen=True, gc=False):
 class RunTrace:
     """An append-only trace with indexes. `turns`, `losses` and `events` are ordered by step, and are read-only."""
 
-    def __init__(self) -> None:
+    def __init__(self, protocols: ProtocolSet) -> None:
+        self.protocols = protocols
         self.turns: list[Turn] = []
         self.losses: list[LostMessage] = []
         self.events: list[ExternalEvent] = []
-        self.logs = LogReplay()
-        self.reconfigurations: list[Turn] = []  # the turns in which a leader reported its configuration
+        self._indexes = {kind: kind() for explainer in protocols.explainers for kind in explainer.indexes}
         self._interruptions: list[TraceInterrupted] = []
         self._gaps: dict[NodeId, list[Gap]] = {}
         self._began_mid_run = False
@@ -113,7 +116,7 @@ class RunTrace:
         """End the node's gap at a START or RECORD turn, which can itself reveal that earlier records are missing."""
         node = turn.node
         is_first = node not in self._turns_of_node
-        if turn.input_kind == RECORD or (is_first and turn.change("term") is not None):
+        if turn.input_kind == RECORD or (is_first and any(map(turn.change, self.protocols.durable_fields))):
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
         self._began_mid_run |= is_first and turn.input_kind == RECORD
         gaps = self._gaps.get(node)
@@ -123,9 +126,8 @@ class RunTrace:
     def _add_turn(self, turn: Turn) -> None:
         if turn.input_kind in (START, RECORD):
             self._close_gap(turn)
-        if turn.reports and any(isinstance(report, MembershipChanged) for report in turn.reports):
-            self.reconfigurations.append(turn)
-        self.logs.add(turn)
+        for index in self._indexes.values():
+            index.add(turn)
         self.turns.append(turn)
         self._turns_of_node.setdefault(turn.node, []).append(turn)
         self._handled[turn.trigger] = turn
@@ -141,18 +143,21 @@ class RunTrace:
         for changed in turn.changed:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
+    def index(self, kind: type[IndexT]) -> IndexT:
+        """Return the index that an explainer lists in `Explainer.indexes`."""
+        return cast(IndexT, self._indexes[kind])
+
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
         """Return a new trace that begins with each node's state at `step` and contains all later records."""
-        trimmed = RunTrace()
+        trimmed = RunTrace(self.protocols)
+        fields = self.protocols.fields
         for node in nodes:
             trimmed._processes[node] = [(step, self.process_state(node, step))]
-            values = [self.value(node, field, step) for field in FIELDS]
-            changed = tuple(
-                [FieldChange(*each) for each in zip(FIELDS, NEW_NODE, values, strict=True) if each[1] != each[2]]
-            )
+            values = [FieldChange(field, initial, self.value(node, field, step)) for field, initial in fields.items()]
+            changed = tuple([value for value in values if value.before != value.after])
             last = self.turns_of(node, step)
             if last:
-                reports = self._configuration_report(node, step)
+                reports = self.protocols.state_reports(self, node, step)
                 trimmed.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), reports))
             if last and (gap := self.gap_at(node, step)) is not None:
                 trimmed._gaps[node].append(Gap(node, gap.cause, step - 1, None))
@@ -168,13 +173,6 @@ class RunTrace:
             if lost.step > step and trimmed.message(lost.number) is not None:
                 trimmed.add(lost)
         return trimmed
-
-    def _configuration_report(self, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
-        """Return the last configuration that `node` reported, if it leads after `step` and no gap hides a newer one."""
-        turn = next((turn for turn in reversed(self.reconfigurations) if turn.node == node and turn.step <= step), None)
-        if turn is None or self.value(node, "role", step) != "leader" or self.gap(node, turn.step, step) is not None:
-            return ()
-        return tuple([report for report in turn.reports if isinstance(report, MembershipChanged)][-1:])
 
     # ---- steps and turns ----------------------------------------------------------------------------------------
 
@@ -219,6 +217,11 @@ class RunTrace:
         while turns[position] is not turn:
             position += 1
         return position
+
+    def turns_back_from(self, node: NodeId, step: int) -> Iterator[Turn]:
+        """Yield the turns of one node up to and including `step`, newest first."""
+        turns = self._turns_of_node.get(node, [])
+        return (turns[position] for position in reversed(range(bisect_right(turns, step, key=_step))))
 
     def turns_before(self, turn: Turn) -> Iterator[Turn]:
         """Yield the earlier turns of the same node, newest first."""
@@ -315,7 +318,7 @@ class RunTrace:
 
     def value_before(self, turn: Turn, field: str) -> Value:
         """Return the value that a field had when `turn` began."""
-        return _value_set_by(self._recorded_change_before(turn, field), field)
+        return self._value_set_by(self._recorded_change_before(turn, field), field)
 
     def int_value(self, node: NodeId, field: str, until: int) -> int:
         """Return the value of a numeric field after step `until`."""
@@ -327,13 +330,12 @@ class RunTrace:
 
     def value(self, node: NodeId, field: str, until: int) -> Value:
         """Return the value of a node's field after step `until`."""
-        return _value_set_by(self.last_change(node, field, until), field)
+        return self._value_set_by(self.last_change(node, field, until), field)
 
-
-def _value_set_by(turn: Turn | None, field: str) -> Value:
-    """Return the value that a turn gave to a field, or the field's initial value if there is no such turn."""
-    changed = None if turn is None else turn.change(field)
-    return NEW_NODE[FIELDS.index(field)] if changed is None else changed.after
+    def _value_set_by(self, turn: Turn | None, field: str) -> Value:
+        """Return the value that a turn gave to a field, or the field's initial value if there is no such turn."""
+        changed = None if turn is None else turn.change(field)
+        return self.protocols.fields.get(field) if changed is None else changed.after
 
 
 def _last_step(records: Sequence[Turn | ExternalEvent]) -> int:

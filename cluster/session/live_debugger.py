@@ -17,6 +17,7 @@ from cluster.causes import debug_commands
 from cluster.causes.debugger import Answer, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.descriptions import describe_message, format_seconds
 from cluster.causes.lab.breakpoints import can_break_on
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.patterns import Hit, Pattern
 from cluster.clock.monotonic import now_us
@@ -184,7 +185,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     async def execute(self, text: str) -> Answer:
         """Execute any debugger command, including those that run or change the cluster."""
-        request = debug_commands.parse_command(text)
+        request = debug_commands.parse_command(text, PROTOCOLS)
         handler = _HANDLERS.get(type(request))
         if handler is not None:
             return await handler(self, request)
@@ -198,7 +199,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     async def _go_to(self, request: debug_commands.GoTo) -> Answer:
         position = request.position
         if position.pattern is not None:
-            self._check_nodes((*position.pattern.of, *position.pattern.sender, *position.pattern.receiver))
+            self._check_nodes(position.pattern.nodes)
             return await self._run_to_pattern(position.pattern)
         if position.kind == "time" and position.number > self.run.at_us(self.run.steps_available):
             return await self._continue_for(
@@ -255,7 +256,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 else self.run.find_in_flight(breakpoint_hit.sender, breakpoint_hit.node, breakpoint_hit.message)
             )
             if sent is not None:
-                text = f"{breakpoint_hit.node} stopped before reading {describe_message(sent)}"
+                text = f"{breakpoint_hit.node} stopped before reading {describe_message(PROTOCOLS, sent)}"
                 self._held[sent.number] = Hit(self.step + 1, self.step, text, sent.number)
         if self._held:
             first, *others = (hit.text for hit in self._held.values())
@@ -274,7 +275,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                     f"cannot break on '{request.pattern.text}': nodes cannot detect this event; "
                     f"use 'to {request.pattern.text}'"
                 )
-            self._check_nodes((*request.pattern.of, *request.pattern.sender, *request.pattern.receiver))
+            self._check_nodes(request.pattern.nodes)
             self._breakpoints = (*self._breakpoints, request.pattern)
         elif request.off:
             self._breakpoints = ()

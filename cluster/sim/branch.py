@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.causes.debug_commands import ALIASES
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import Hit, Pattern, find_hits
-from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.check.violation import Violation
 from cluster.commands import display_command
@@ -46,7 +46,7 @@ class Branch:
         self.setup = setup
         self.parent = parent
         self.fork_step = began
-        self.trace = RunTrace()
+        self.trace = RunTrace(PROTOCOLS)
         self._turn_recorder = TurnRecorder(self.trace.add)
         self._stepped_run = SteppedRun(setup, turn_recorder=self._turn_recorder)
 
@@ -124,12 +124,6 @@ class Branch:
         while not self.over and not self._has_outcome(number):
             self._stepped_run.advance(_STEPS_AT_ONCE)
         return self.trace.message(number)
-
-    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
-        """Simulate until the log of `node` first reaches `index`. Return that step, or None if it never does."""
-        while (step := first_step_with_entry(self.trace, node, index)) is None and not self.over:
-            self._stepped_run.advance(_STEPS_AT_ONCE)
-        return step
 
     def _has_outcome(self, number: int) -> bool:
         message = self.trace.message(number)

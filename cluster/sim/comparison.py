@@ -83,8 +83,7 @@ def _next_election(run: Branch, step: int) -> Turn | None:
 def _election_text(run: Branch, turn: Turn | None) -> str:
     if turn is None:
         return "no further leader is elected"
-    winning_vote = run.trace.message(turn.trigger)
-    sentence = describe_turn(turn, None if winning_vote is None else winning_vote.sent)
+    sentence = describe_turn(run.trace, turn)
     return f"step {turn.step}, {format_seconds(turn.at_us)}: {sentence}"
 
 

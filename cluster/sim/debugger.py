@@ -5,7 +5,7 @@ Invariant: a run is never modified. A command that changes the run creates a new
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from string import ascii_lowercase
 from typing import Any, ClassVar, Final
 
@@ -22,7 +22,7 @@ from cluster.core.types import NodeId
 from cluster.sim.blame import can_blame, find_culprit_step
 from cluster.sim.branch import Branch
 from cluster.sim.comparison import compare_branches
-from cluster.sim.node_contents import describe_node_part
+from cluster.sim.node_contents import PARTS, describe_node_part
 from cluster.sim.overrides import Override, StepAction
 from cluster.sim.overrides import format_override as override_written
 from cluster.sim.repro import build_repro
@@ -47,9 +47,14 @@ class Debugger(ReadOnlyDebugger[Branch]):
     def branches(self) -> Mapping[str, Branch]:
         return self._branches
 
-    def _describe_state(self, nodes: Sequence[NodeId], part: str) -> Iterable[str]:
+    def _show_part(self, nodes: Sequence[NodeId], part: str) -> Answer:
+        """List a part of each node's state. Raft's parts are read from a replay, which has more than the trace."""
+        if part not in PARTS:
+            return super()._show_part(nodes, part)
         hosts = self.run.world_at(self.step).hosts
-        return [line for node in nodes for line in (f"{node} {part}", *describe_node_part(hosts[node], part))]
+        return self._answer_with(
+            *(line for node in nodes for line in (f"{node} {part}", *describe_node_part(hosts[node], part)))
+        )
 
     def _why_with_hint(self, request: debug_commands.Why) -> Answer:
         """Answer `why`, and suggest `blame` after a violation. The hint is only text: it is not one of the causes."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from cluster.causes.descriptions import describe_entry
+from cluster.causes.raft.descriptions import describe_entry
 from cluster.causes.raft.recorded_log import SHOWN_MAX, format_entry_line
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand, parse_command
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.commands import Command, model
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError
@@ -52,7 +53,7 @@ def _step_action_text(action: StepAction) -> str:
 def parse_override(text: str) -> Override:
     """Parse a line of `Setup.overrides`. Raise `UsageError` if it is invalid."""
     found = _OVERRIDE.match(text)
-    action = parse_command(found[2]) if found is not None else None
+    action = parse_command(found[2], PROTOCOLS) if found is not None else None
     if found is None or not isinstance(action, Drop | DelayMessage | LabCommand):
         raise UsageError(f"{text!r} is not a valid override; example: 'before 877 drop m906'")
     return Override(int(found[1]), action)

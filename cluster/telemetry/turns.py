@@ -31,6 +31,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
 
 Value = int | str | None
+TraceReport = RaftEvent
 
 # The node fields whose changes a turn records. Times are true times, without the node's clock skew.
 # `durable_index`: the last persisted entry. `election_due_us`: the election timer's deadline. `leader_heard_us`: the
@@ -186,7 +187,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     changed: tuple[FieldChange, ...]
     sent: tuple[SentMessage, ...]
     writes: tuple[int, ...]
-    reports: tuple[RaftEvent, ...]
+    reports: tuple[TraceReport, ...]
 
     def change(self, field: str) -> FieldChange | None:
         """Return the change to `field`, or None if it did not change."""

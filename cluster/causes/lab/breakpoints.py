@@ -6,6 +6,7 @@ Roles follow the node's own view: `from leader` means the leader that it current
 
 from __future__ import annotations
 
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.pattern_parser import WordReader, read_pattern
 from cluster.causes.patterns import MESSAGE, Pattern, Targets, matches_event, meets_condition
 from cluster.commands.words import split
@@ -27,7 +28,7 @@ def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
     patterns = []
     for text in texts:
         line = WordReader(text, split(text, signs=False))
-        patterns.append(read_pattern(line))
+        patterns.append(read_pattern(line, PROTOCOLS))
         line.end()
     return tuple(patterns)
 
@@ -55,7 +56,11 @@ def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, l
 
 def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
     """Check whether a node must stop after the input that it has just handled."""
-    return pattern.what != MESSAGE and _is_among_targets(turn.node, pattern.of, leader) and matches_event(turn, pattern)
+    return (
+        pattern.what != MESSAGE
+        and _is_among_targets(turn.node, pattern.of, leader)
+        and matches_event(PROTOCOLS, turn, pattern)
+    )
 
 
 def _is_among_targets(node: NodeId, targets: Targets, leader: NodeId | None) -> bool:

@@ -14,8 +14,8 @@ from typing import Final
 import msgspec
 
 from cluster.causes.lab.merging import TraceMerger, WireMessage
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import Hit, Pattern, find_hits
-from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.causes.violations import CitedObservation
 from cluster.core.types import Micros, NodeId, sorted_by_number
@@ -44,7 +44,7 @@ class RecordedRun:
     fork_step = 0
 
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
-        self.trace = RunTrace()
+        self.trace = RunTrace(PROTOCOLS)
         self._steps_max = steps_max
         self._missed = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
@@ -115,9 +115,6 @@ class RecordedRun:
 
     def find_message(self, number: int) -> TracedMessage | None:
         return self.trace.message(number)
-
-    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
-        return first_step_with_entry(self.trace, node, index)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
         return find_hits(self.trace, pattern, after)

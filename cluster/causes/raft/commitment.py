@@ -7,9 +7,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes import claims
-from cluster.causes.claims import Claim, EntrySource, Obstacle, Quorum, Rejection, Removal
+from cluster.causes.claims import Claim, Handled, MessagePending
 from cluster.causes.observations import claim_of_turn, gap_claim, summarize
+from cluster.causes.raft.claims import (
+    CommitLearned,
+    CommitNotTraced,
+    EntryAppended,
+    EntryCommitted,
+    EntryLost,
+    EntryNotCommitted,
+    EntryRejected,
+    EntryRemoved,
+    EntryReplicated,
+    EntrySource,
+    Obstacle,
+    Quorum,
+    Rejection,
+    Removal,
+)
 from cluster.causes.raft.entries import (
     HeldEntry,
     configuration_of_commit,
@@ -75,11 +90,9 @@ def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator
         yield from _leader_decision(trace, commit_turn, index)
         return
     if commit_turn.input_kind == RECORD:
-        yield claims.CommitNotTraced(
-            commit_turn.step, commit_turn.node, index, term, trace.gap_before(commit_turn).cause
-        )
+        yield CommitNotTraced(commit_turn.step, commit_turn.node, index, term, trace.gap_before(commit_turn).cause)
     else:
-        yield claims.CommitLearned(
+        yield CommitLearned(
             commit_turn.step, commit_turn.node, index, term, _commit_source(commit_turn), commit_turn.sender or None
         )
         yield claim_of_turn(trace, commit_turn)
@@ -114,7 +127,7 @@ def _leader_decision(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]
     """Describe a leader's commit, its quorum and the acknowledgements that it had received."""
     term = log_after(trace, turn).term_at(index) or 0
     quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, ever=True)
-    yield claims.EntryCommitted(turn.step, turn.node, index, term, quorum)
+    yield EntryCommitted(turn.step, turn.node, index, term, quorum)
     yield claim_of_turn(trace, turn)
     leader_term = trace.int_value(turn.node, "term", turn.step)
     acknowledgements: dict[NodeId, Turn] = {}
@@ -151,13 +164,9 @@ def _why_not_committed(trace: RunTrace, index: int, entry: HeldEntry, step: int)
     node = entry.got.node
     quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, ever=False)
     obstacle = _obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
-    yield claims.EntryNotCommitted(
-        step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle
-    )
+    yield EntryNotCommitted(step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle)
     if entry.term and (decision := _original_decision(trace, index, entry.term, step)) is not None:
-        yield from [
-            claim for claim in _leader_decision(trace, decision, index) if not isinstance(claim, claims.Handled)
-        ]
+        yield from [claim for claim in _leader_decision(trace, decision, index) if not isinstance(claim, Handled)]
     yield from _replication(trace, index, entry, step)
     yield from _gaps_behind_quorum(trace, node, quorum, step)
 
@@ -185,7 +194,7 @@ def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Tu
         removal = Removal.RESTART if removal_turn.input_kind == START else Removal.SNAPSHOT
     until = removal_turn.step - 1
     quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, ever=True)
-    yield claims.EntryRemoved(removal_turn.step, node, index, entry.term, removal, quorum)
+    yield EntryRemoved(removal_turn.step, node, index, entry.term, removal, quorum)
     yield claim_of_turn(trace, removal_turn)
     yield from _replication(trace, index, entry, until)
     yield from _gaps_behind_quorum(trace, node, quorum, until)
@@ -198,13 +207,13 @@ def _replication(trace: RunTrace, index: int, entry: HeldEntry, until: int) -> I
     if gap is not None:
         yield gap_claim(gap, until)
     elif entry.source is not None and _is_new(trace, index, entry):
-        yield claims.EntryAppended(entry.got.step, node, index, entry.term, entry.source)
+        yield EntryAppended(entry.got.step, node, index, entry.term, entry.source)
         if entry.source is not EntrySource.PROPOSAL:
             yield claim_of_turn(trace, entry.got)
     faults: set[int] = set()
     for follower, deliveries in _messages_with_entry(trace, index, entry, until).items():
         outcomes = list(_delivery_outcomes(trace, follower, index, entry.term, deliveries, until))
-        faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, claims.EntryLost)}
+        faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, EntryLost)}
         yield from outcomes
     yield from active_faults(trace, (), until, until, faults)
 
@@ -258,10 +267,10 @@ def _delivery_outcomes(
         yield from gap_claims(trace, (follower,), arrivals[0].step, until)
     missing = classify_undelivered(trace, deliveries, until)
     for step, losses in missing.lost:
-        yield claims.EntryLost(step, follower, index, term, losses)
+        yield EntryLost(step, follower, index, term, losses)
     for delivery in deliveries:
         if missing.pending[:1] == (delivery.sent.number,):
-            yield claims.MessagePending(delivery.sent.step, summarize(delivery.sent), until)
+            yield MessagePending(delivery.sent.step, summarize(trace.protocols, delivery.sent), until)
     yield from [gap_claim(gap, until) for gap in missing.gaps]
 
 
@@ -272,7 +281,7 @@ def _acceptance(trace: RunTrace, turn: Turn, index: int, term: int, until: int) 
     )
     if gaps:
         return [claim_of_turn(trace, turn), *gaps]
-    return [claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until)]
+    return [EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until)]
 
 
 def _refusal(trace: RunTrace, turn: Turn, index: int, term: int) -> Claim:
@@ -280,7 +289,7 @@ def _refusal(trace: RunTrace, turn: Turn, index: int, term: int) -> Claim:
     rejection = _rejection(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
     if rejection is None:
         return claim_of_turn(trace, turn)
-    return claims.EntryRejected(turn.step, turn.node, index, term, turn.trigger, rejection, _append_of(turn).prev_index)
+    return EntryRejected(turn.step, turn.node, index, term, turn.trigger, rejection, _append_of(turn).prev_index)
 
 
 def _append_of(turn: Turn) -> AppendEntries:

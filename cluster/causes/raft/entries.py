@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.causes.claims import EntrySource, Quorum, VoterSet
-from cluster.causes.raft.log_replay import EMPTY_LOG, LogState
+from cluster.causes.raft.claims import EntrySource, Quorum, VoterSet
+from cluster.causes.raft.log_replay import EMPTY_LOG, LogReplay, LogState
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.quorum import majority
@@ -35,7 +35,7 @@ class HeldEntry(msgspec.Struct, frozen=True):
 
 def log_after(trace: RunTrace, turn: Turn) -> LogState:
     """Return the state of a node's log after one of its turns."""
-    states = reversed(trace.logs.history(turn.node, turn.step))
+    states = reversed(trace.index(LogReplay).history(turn.node, turn.step))
     position = trace.position(turn)
     return next(
         (state for state in states if state.turn is not None and trace.position(state.turn) <= position), EMPTY_LOG
@@ -46,7 +46,7 @@ def entries_held_at(trace: RunTrace, node: NodeId, index: int, until: int) -> li
     """List the entries that `node` held at `index` up to step `until`, oldest first."""
     found: list[HeldEntry] = []
     current: HeldEntry | None = None
-    for state in trace.logs.history(node, until):
+    for state in trace.index(LogReplay).history(node, until):
         assert state.turn is not None, "every replayed state has a turn"
         term = state.term_at(index)
         if current is not None and term != current.term:
@@ -98,7 +98,10 @@ def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderCo
     """Return the last configuration of the newest leader whose term `node` has reached, or None if it is unknown."""
     term = trace.int_value(node, "term", until)
     reports = [
-        (turn, report) for turn in trace.reconfigurations if turn.step <= until for report in _configurations(turn)
+        (turn, report)
+        for turn in trace.index(LogReplay).reconfigurations
+        if turn.step <= until
+        for report in _configurations(turn)
     ]
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
@@ -135,13 +138,15 @@ def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: i
     """Check whether `node` has the entry on disk after step `until`. Return None if the trace does not show it."""
     if trace.gap_at(node, until) is not None:
         return None
-    state = trace.logs.at(node, until)
+    state = trace.index(LogReplay).at(node, until)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
 def first_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> int | None:
     """Return the first step up to `until` at which the trace shows the entry synced by `node`."""
-    return next((state.step for state in trace.logs.history(node, until) if state.has_synced(index, term)), None)
+    return next(
+        (state.step for state in trace.index(LogReplay).history(node, until) if state.has_synced(index, term)), None
+    )
 
 
 def _ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
@@ -150,7 +155,7 @@ def _ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: in
         return True
     created = creation_step(trace, index, term, until)
     if trace.gap(node, created, until) is not None or any(
-        state.has_synced(index, 0) for state in trace.logs.history(node, until)
+        state.has_synced(index, 0) for state in trace.index(LogReplay).history(node, until)
     ):
         return None
     return False
@@ -162,3 +167,12 @@ def creation_step(trace: RunTrace, index: int, term: int, until: int) -> int:
     return min(
         (entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0
     )
+
+
+def configuration_reports(trace: RunTrace, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
+    """Return the last configuration that `node` reported, if it leads after `step` and no gap hides a newer one."""
+    newest_first = reversed(trace.index(LogReplay).reconfigurations)
+    turn = next((turn for turn in newest_first if turn.node == node and turn.step <= step), None)
+    if turn is None or trace.value(node, "role", step) != "leader" or trace.gap(node, turn.step, step) is not None:
+        return ()
+    return tuple(_configurations(turn)[-1:])

@@ -9,10 +9,10 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.claims import EntrySource
+from cluster.causes.raft.claims import EntrySource
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries
-from cluster.core.raft.ready import SnapshotInstalled
+from cluster.core.raft.ready import MembershipChanged, SnapshotInstalled
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import RECORD, START, Turn
 
@@ -54,11 +54,14 @@ class LogReplay:
     """The history of every node's log. Call `add` for every turn, in order."""
 
     def __init__(self) -> None:
+        self.reconfigurations: list[Turn] = []  # the turns in which a leader reported its configuration
         self._logs: dict[NodeId, list[LogState]] = {}
         self._fields: dict[NodeId, dict[str, int]] = {}
 
     def add(self, turn: Turn) -> None:
         """Apply a turn."""
+        if turn.reports and any(isinstance(report, MembershipChanged) for report in turn.reports):
+            self.reconfigurations.append(turn)
         if turn.node not in self._fields:
             self._fields[turn.node] = dict.fromkeys((*_LOG_FIELDS, "term"), 0)
         fields = self._fields[turn.node]

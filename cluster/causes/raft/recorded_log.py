@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.descriptions import describe_entry
 from cluster.causes.observations import gap_claim
+from cluster.causes.raft.descriptions import describe_entry
+from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.effects import FromPeer
@@ -29,7 +30,7 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
     first, last, commit, durable = (
         int(trace.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
     )
-    log = trace.logs.at(node, step)
+    log = trace.index(LogReplay).at(node, step)
     entries = {
         (index, entry.term): entry for turn in trace.turns_of(node, step) for index, entry in _carried(turn).items()
     }

@@ -132,6 +132,7 @@ class GroundTruth:
         self.process_changes = defaultdict(list)  # node -> (step, state)
         self.fault_starts = []  # (step, id, command)
         self.fault_ends = {}  # id -> step
+        self._fault_targets = [(0, {})]  # (step, the targets of each active fault)
         self._disks = defaultdict(list)  # node -> (step, image)
         self._snapshot_terms = {}  # id of a snapshot's (index, term) -> the terms of the entries that it replaced
         self._terms = {}
@@ -168,6 +169,9 @@ class GroundTruth:
 
     def process(self, node, step):
         return _value_at(self.process_changes[node], step, "down")
+
+    def fault_targets(self, fault, step):
+        return _value_at(self._fault_targets, step, {}).get(fault, ())
 
     def is_on_disk(self, node, index, term, step):
         """Check whether a restart after `step` would recover this entry from the node's files."""
@@ -218,6 +222,8 @@ class GroundTruth:
             (self._step, lease.id, lease.text) for lease in leases.values() if lease is not self._leases.get(lease.id)
         ]
         self.fault_ends |= dict.fromkeys(self._leases.keys() - leases.keys(), self._step)
+        if leases != self._leases:
+            self._fault_targets.append((self._step, {number: lease.targets for number, lease in leases.items()}))
         self._leases = leases
         for node, host in world.hosts.items():
             files = host.disk._files

@@ -12,8 +12,11 @@ from msgspec.structs import replace
 
 from cluster.causes import claims, debug_commands
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
-from cluster.causes.patterns import EVENT_DESCRIPTIONS
-from cluster.causes.questions import claims_at_step, describe_nodes, writes_submitted_at
+from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.patterns import event_types
+from cluster.causes.questions import claims_at_step, writes_submitted_at
+from cluster.causes.raft import claims as raft_claims
+from cluster.causes.raft.nodes import describe_nodes
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import explain_violation, list_violations
@@ -24,7 +27,7 @@ from cluster.telemetry.turns import FIELDS, MESSAGE_KINDS, RECORD, START, FieldC
 from tests.cluster.causes.ground_truth import GroundTruth
 from tests.cluster.causes.verifiers import Facts, FalseClaim, newest_configuration, require, truncation_of, verify
 
-PATTERNS = (*EVENT_DESCRIPTIONS, "role leader", "role candidate", "role precandidate", "role follower")
+PATTERNS = (*event_types(PROTOCOLS), "role leader", "role candidate", "role precandidate", "role follower")
 EXAMPLES_MAX = 12  # per claim type and run
 
 
@@ -72,7 +75,7 @@ def with_dropped_records(branch, truth, rng):
         changed = tuple(FieldChange(*state) for state in states if state[1] != state[2])
         replaced[id(last)].append(Turn(last.step, last.at_us, node, RECORD, 0, Tick(), changed, (), (), ()))
         withheld.append((node, GapCause.DROPPED, known[-1].step, last.step))
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     for turn in whole.turns:
         for record in replaced.get(id(turn), [turn]):
             trace.add(record)
@@ -153,7 +156,7 @@ def random_question(truth, hard, messages, rng):
         f"why commit {rng.randint(1, max(1, state.last_index))} of {node}",
         f"why {rng.choice(PATTERNS)}",
         f"why {rng.choice(PATTERNS)} of {node}",
-        f"why refused of {node}",
+        f"why rejected of {node}",
         f"why {rng.choice(MESSAGE_KINDS)}",
         f"why {rng.choice(('message', *MESSAGE_KINDS))} lost",
     ]
@@ -162,7 +165,7 @@ def random_question(truth, hard, messages, rng):
 
 def fixed_questions(truth):
     """Return the questions for every trace: the rarest patterns and, after a violation, the preceding commits."""
-    questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "cut", "pause")]
+    questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "truncate", "pause")]
     if truth.violation is not None:
         commits = [turn for turns in truth.turns.values() for turn in turns if turn.commit_config is not None]
         questions += [(turn.step, f"why commit {turn.after.commit} of {turn.node}") for turn in commits[-5:]]
@@ -205,19 +208,19 @@ def situations_of(claim, step, facts):
     if getattr(claim, "quorum", None) is not None:
         yield from quorum_situations(claim, step, facts.truth)
     match claim:
-        case claims.EntryRejected():
+        case raft_claims.EntryRejected():
             yield f"append rejected: {claim.rejection}"
-        case claims.VoteReceived() if claim.duplicate_of is not None:
+        case raft_claims.VoteReceived() if claim.duplicate_of is not None:
             yield "duplicate vote"
         case claims.Handled(input=claims.MessageInput(duplicate_of=original)) if original:
             yield "duplicate message"
-        case claims.CommitLearned():
+        case raft_claims.CommitLearned():
             yield f"commit learned from {claim.source}"
-        case claims.EntryRemoved():
+        case raft_claims.EntryRemoved():
             yield f"entry removed: {claim.removal}"
-        case claims.EntryNotCommitted() if claim.obstacle is not None:
+        case raft_claims.EntryNotCommitted() if claim.obstacle is not None:
             yield f"quorum but no commit: {claim.obstacle}"
-        case claims.TraceIncomplete() | claims.CommitNotTraced():
+        case claims.TraceIncomplete() | raft_claims.CommitNotTraced():
             yield f"gap: {claim.cause}"
 
 
@@ -227,7 +230,7 @@ def quorum_situations(claim, step, truth):
         yield "joint configuration"
     if any(each.unknown for each in quorum.sets):
         yield "voter unknown"
-    if isinstance(claim, claims.EntryCommitted):
+    if isinstance(claim, raft_claims.EntryCommitted):
         if quorum.missed:
             require(truth.setup.mistakes, f"a correct commit is accused: {claim}")
             yield "commit without a quorum"
@@ -251,9 +254,9 @@ def check_verdict(asked, answer, step, facts):
     turns = facts.truth.turns_until(asked.pattern.of[0], step)
     index = int(asked.pattern.value)
     if any(turn.after.commit >= index for turn in turns):
-        expected = claims.EntryCommitted | claims.CommitLearned
+        expected = raft_claims.EntryCommitted | raft_claims.CommitLearned
     else:
-        expected = claims.EntryNotCommitted if turns[-1].after.last_index >= index else claims.EntryRemoved
+        expected = raft_claims.EntryNotCommitted if turns[-1].after.last_index >= index else raft_claims.EntryRemoved
     require(facts.has_gap() or isinstance(answer[0], expected), f"the answer should begin with {expected}")
 
 
@@ -316,7 +319,7 @@ def _check_answer(reader, step, line, facts, tally, examples):
         return False
     answer = [reason.claim for reason in reasons]
     assert [reason.text for reason in reasons] == [render(claim) for claim in answer]
-    asked = debug_commands.parse_command(line)
+    asked = debug_commands.parse_command(line, PROTOCOLS)
     check_claims(answer, step, facts, tally, examples)
     check_verdict(asked, answer, step, facts)
     tally.answers[form_of(asked)] += 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
@@ -18,7 +19,7 @@ PARTITIONED = Setup(
 
 @cache
 def traced_run(setup: Setup) -> tuple[RunTrace, SteppedRun]:
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     course = SteppedRun(setup, turn_recorder=TurnRecorder(trace.add))
     while not course.over:
         course.advance(10_000)

@@ -24,6 +24,7 @@ from cluster.causes.debug_commands import (
     parse_command,
     parse_pattern_line,
 )
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import Condition, Pattern, find_hits
 from cluster.commands import model
 from cluster.core.errors import UsageError
@@ -94,11 +95,11 @@ LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",
     ],
 )
 def test_command_is_parsed(line: str, asked: object) -> None:
-    assert parse_command(line) == asked
+    assert parse_command(line, PROTOCOLS) == asked
 
 
 def test_message_pattern_matches_endpoints_and_fields() -> None:
-    asked = parse_command("find requestvote from n4 to n1,n2 lost with term>1 and pre = no")
+    asked = parse_command("find requestvote from n4 to n1,n2 lost with term>1 and pre = no", PROTOCOLS)
     assert isinstance(asked, Find)
     assert asked.pattern.kinds == ("RequestVote",)
     assert (asked.pattern.sender, asked.pattern.receiver, asked.pattern.lost) == (("n4",), ("n1", "n2"), True)
@@ -106,7 +107,7 @@ def test_message_pattern_matches_endpoints_and_fields() -> None:
 
 
 def test_fault_commands_use_the_lab_grammar() -> None:
-    asked = parse_command("crash n3 for 1s")
+    asked = parse_command("crash n3 for 1s", PROTOCOLS)
     assert isinstance(asked, LabCommand)
     assert isinstance(asked.command, model.Crash)
 
@@ -136,7 +137,7 @@ def test_fault_commands_use_the_lab_grammar() -> None:
 )
 def test_invalid_command_is_reported_with_its_column(line: str, said: str) -> None:
     with pytest.raises(UsageError, match=said):
-        parse_command(line)
+        parse_command(line, PROTOCOLS)
 
 
 def test_request_pattern_matches_a_key_without_its_prefix() -> None:
@@ -168,7 +169,7 @@ def test_request_pattern_matches_a_key_without_its_prefix() -> None:
     ],
 )
 def test_command_alias_parses_like_the_standard_word(standard: str, alias: str) -> None:
-    assert parse_command(alias) == parse_command(standard)
+    assert parse_command(alias, PROTOCOLS) == parse_command(standard, PROTOCOLS)
 
 
 @pytest.mark.parametrize(
@@ -183,13 +184,15 @@ def test_command_alias_parses_like_the_standard_word(standard: str, alias: str) 
     ],
 )
 def test_pattern_alias_matches_like_the_standard_word(standard: str, alias: str) -> None:
-    assert replace(parse_pattern_line(alias), text="") == replace(parse_pattern_line(standard), text="")
+    assert replace(parse_pattern_line(alias, PROTOCOLS), text="") == replace(
+        parse_pattern_line(standard, PROTOCOLS), text=""
+    )
 
 
 def test_partition_pattern_matches_only_partitions() -> None:
     faults = ("latency n1 5ms", "partition n1 | rest", "crash n2", "isolate n3", "partition ring")
     schedule = tuple(f"at 0.{number + 3} {fault} for 50ms" for number, fault in enumerate(faults))
     trace = traced_run(replace(PARTITIONED, schedule=schedule))[0]
-    every = list(find_hits(trace, parse_pattern_line("fault"), 0))
+    every = list(find_hits(trace, parse_pattern_line("fault", PROTOCOLS), 0))
     assert len(every) == len(faults)
-    assert list(find_hits(trace, parse_pattern_line("partition"), 0)) == [every[1], every[3], every[4]]
+    assert list(find_hits(trace, parse_pattern_line("partition", PROTOCOLS), 0)) == [every[1], every[3], every[4]]

@@ -19,6 +19,7 @@ from cluster.causes.diagram import (
     count_messages,
     rows_between,
 )
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
@@ -59,7 +60,7 @@ def test_every_received_or_lost_message_is_in_one_row(trace: RunTrace) -> None:
 
 
 def test_no_message_is_left_out_wherever_the_trace_ends(trace: RunTrace) -> None:
-    growing = RunTrace()
+    growing = RunTrace(PROTOCOLS)
     diagram = Diagram(growing)
     for record in sorted([*trace.events, *trace.turns, *trace.losses], key=lambda one: one.step)[:600]:
         growing.add(record)
@@ -122,7 +123,7 @@ def test_deciding_vote_is_below_an_earlier_lost_vote() -> None:
 
 def test_consecutive_first_starts_share_a_row() -> None:
     """The processes of a live cluster start one after another."""
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     for step, node in enumerate(("n2", "n1", "n3"), 1):
         trace.add(ExternalEvent(step, ProcessChanged(step * 1_000, node, "up", 7, 1, "started")))
     trace.add(ExternalEvent(4, ProcessChanged(9_000, "n2", "down", 7, 1, "SIGKILL")))
@@ -131,7 +132,7 @@ def test_consecutive_first_starts_share_a_row() -> None:
 
 
 def test_incremental_rows_match_those_of_the_complete_trace(trace: RunTrace) -> None:
-    growing = RunTrace()
+    growing = RunTrace(PROTOCOLS)
     picture = Diagram(growing)
     records = sorted([*trace.events, *trace.turns, *trace.losses], key=lambda one: one.step)
     for number, record in enumerate(records):

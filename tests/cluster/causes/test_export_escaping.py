@@ -9,6 +9,7 @@ from hypothesis import example, given, settings
 
 from cluster.causes.chrome import export_chrome
 from cluster.causes.export_notes import notes_for
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
 from cluster.causes.trace import RunTrace
@@ -27,7 +28,7 @@ for_hostile_text = settings(max_examples=25, deadline=None)
 
 def story_with(text):
     """Build a trace in which `text` is the evidence of a violation."""
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     for turn in TURNS:
         trace.add(turn)
     trace.add(ExternalEvent(LAST, LightChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))

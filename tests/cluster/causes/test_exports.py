@@ -13,6 +13,7 @@ import pytest
 
 from cluster.causes.chrome import export_chrome
 from cluster.causes.export_notes import notes_for
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.mermaid import CHARACTERS_MAX, export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
 from cluster.causes.trace import RunTrace
@@ -186,7 +187,7 @@ def test_empty_step_range_can_be_exported() -> None:
 
 
 def test_violation_is_marked_and_simultaneous_losses_are_merged() -> None:
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     for turn in TRACE.turns[:50]:
         trace.add(turn)
     at_us = trace.turns[-1].at_us
@@ -218,7 +219,7 @@ def test_mermaid_counts_omitted_messages_and_escapes_tags() -> None:
     ]
     assert counted == len(left_out) > 0
     started = ProcessChanged(at_us=0, node="n1", state="down", pid=0, epoch=0, why="exited <early>; #3")
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     trace.add(msgspec.structs.replace(TRACE.turns[0], step=0))
     trace.add(ExternalEvent(0, started))
     assert "n1 is down: exited #60;early>#59; #35;3" in export_mermaid(trace, 0, 0).document

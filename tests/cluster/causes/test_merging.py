@@ -9,6 +9,7 @@ import pytest
 from cluster.causes.claims import TraceIncomplete
 from cluster.causes.diagram import build_rows
 from cluster.causes.lab.merging import TraceMerger
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
@@ -28,7 +29,7 @@ MANY = len(FIELDS)
 
 
 def _merged(trace: RunTrace) -> RunTrace:
-    merged = RunTrace()
+    merged = RunTrace(PROTOCOLS)
     merger = TraceMerger(merged.add, START_US)
     for event in events(trace):
         merger.add_event(event)
@@ -69,7 +70,7 @@ class Harness:
     """A merger and the trace that it builds."""
 
     def __init__(self) -> None:
-        self.trace = RunTrace()
+        self.trace = RunTrace(PROTOCOLS)
         self.merger = TraceMerger(self.trace.add, START_US)
 
     def report(self, node: NodeId, *notes: Note | LossReport) -> None:

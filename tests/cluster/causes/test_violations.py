@@ -7,8 +7,8 @@ from msgspec.structs import replace
 from cluster.causes import claims
 from cluster.causes.debugger import Answer, ReadOnlyDebugger
 from cluster.causes.lab.recorded_run import RecordedRun
-from cluster.causes.observations import requests_of
 from cluster.causes.patterns import Pattern, find_hits
+from cluster.causes.raft.observations import requests_of
 from cluster.causes.violations import list_violations
 from cluster.core.kv.ops import InSession, Put
 from cluster.telemetry.events import LightChanged

@@ -7,10 +7,14 @@ import pytest
 
 from cluster.causes import claims
 from cluster.causes.debug_commands import parse_command
-from cluster.causes.observations import effects_of
-from cluster.causes.questions import describe_nodes, why_newest, writes_submitted_at
+from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.questions import why_newest, writes_submitted_at
+from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft.commitment import why_committed
 from cluster.causes.raft.entries import entries_held_at
+from cluster.causes.raft.log_replay import LogReplay
+from cluster.causes.raft.nodes import describe_nodes
+from cluster.causes.raft.observations import effects_of
 from cluster.causes.raft.vote_rejections import RULES, why_vote_rejected
 from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.causes.rendering import render
@@ -64,17 +68,17 @@ def test_election_is_explained_by_votes_timer_and_partition():
     answer = why_step(trace, second.step)
     assert [type(claim) for claim in answer] == [
         claims.Handled,
-        claims.VoteReceived,
+        raft_claims.VoteReceived,
         claims.Handled,
-        claims.VoteReceived,
+        raft_claims.VoteReceived,
         claims.Handled,
-        claims.TimerReset,
+        raft_claims.TimerReset,
         claims.TrafficLost,
         claims.FaultStarted,
     ]
     won, _, _, _, expired, reset, lost, fault = answer
     assert (won.step, won.input.message.id, won.effects.role.after) == (second.step, second.trigger, "leader")
-    assert (expired.input, expired.effects.role.after) == (claims.TimerInput(election=True), "precandidate")
+    assert (expired.input, expired.effects.role.after) == (raft_claims.RaftTimerInput(election=True), "precandidate")
     assert (reset.cause.input.message.sender, reset.expired_step) == (first.node, expired.step)
     assert (lost.node, lost.peer, lost.losses.cause, lost.losses.fault) == (first.node, second.node, "cut", 1)
     assert fault.fault == 1
@@ -83,7 +87,9 @@ def test_election_is_explained_by_votes_timer_and_partition():
 def test_duplicate_votes_are_marked():
     trace, _ = traced_run(Setup(seed=110, steps=6_000))
     votes = [
-        claim for claim in of_type(why_step(trace, 4_981), claims.VoteReceived) if claim.message.kind == VOTE_RESPONSE
+        claim
+        for claim in of_type(why_step(trace, 4_981), raft_claims.VoteReceived)
+        if claim.message.kind == VOTE_RESPONSE
     ]
     assert [(vote.message.sender, vote.message.id, vote.duplicate_of) for vote in votes] == [
         ("n2", 4_995, 4_994),
@@ -112,11 +118,11 @@ def test_direct_cause_of_a_vote_is_its_request():
 
 def test_unrecorded_loss_is_not_claimed():
     whole, _ = traced_run(PARTITIONED)
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     for record in sorted([*whole.turns, *whole.events], key=lambda record: record.step):
         trace.add(record)
     answer = why_step(trace, election_wins(trace)[1].step)
-    assert of_type(answer, claims.TimerReset)
+    assert of_type(answer, raft_claims.TimerReset)
     assert not of_type(answer, claims.TrafficLost | claims.FaultStarted)
 
 
@@ -134,7 +140,7 @@ def test_step_down_lists_the_silent_peers():
     trace, _ = traced_run(PARTITIONED)
     answer = why_step(trace, first_step_down(trace).step)
     assert (answer[0].node, answer[0].effects.role.cause.code) == (election_wins(trace)[0].node, RoleEvent.QUORUM_LOST)
-    silent = of_type(answer, claims.PeerSilent)
+    silent = of_type(answer, raft_claims.PeerSilent)
     assert [[(losses.cause, losses.fault) for losses in claim.losses] for claim in silent] == [[("cut", 1)]] * 3
 
 
@@ -142,7 +148,7 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
     trace, _ = traced_run(Setup(seed=22, steps=7_000))
     first, second = election_wins(trace)
     answer = why_step(trace, second.step)
-    (reset,) = of_type(answer, claims.TimerReset)
+    (reset,) = of_type(answer, raft_claims.TimerReset)
     assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
     step_downs = [
         claim.step
@@ -157,7 +163,7 @@ def test_clock_jump_is_named_when_no_message_was_lost():
     trace, _ = with_schedule("at 1 skew leader +900ms for 1s")
     answer = why_step(trace, first_step_down(trace).step)
     assert [claim.fault for claim in of_type(answer, claims.FaultStarted)] == [1]
-    assert not any(claim.losses for claim in of_type(answer, claims.PeerSilent))
+    assert not any(claim.losses for claim in of_type(answer, raft_claims.PeerSilent))
 
 
 def test_leadership_transfer_ends_with_the_command():
@@ -175,7 +181,7 @@ def test_repeated_timeouts_are_counted():
         if turn.input_kind == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
     ]
     answer = why_step(trace, asks[3].step)
-    assert answer[1] == claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
+    assert answer[1] == raft_claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
     assert (answer[2].node, answer[2].peer, answer[2].losses.fault) == (asks[3].node, None, 1)
 
 
@@ -209,25 +215,25 @@ def test_entry_behind_a_partition_lists_each_follower():
         render(answer[0])
         == f"entry {index} (term 1) is not committed at n1: synced by 2 of 5 voters (n1, n2), quorum 3"
     )
-    assert answer[1].source is claims.EntrySource.PROPOSAL
-    assert [claim.node for claim in of_type(answer, claims.EntryReplicated) if claim.synced_step] == ["n2"]
-    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, claims.EntryLost)] == [
+    assert answer[1].source is raft_claims.EntrySource.PROPOSAL
+    assert [claim.node for claim in of_type(answer, raft_claims.EntryReplicated) if claim.synced_step] == ["n2"]
+    assert [(claim.node, claim.losses.fault) for claim in of_type(answer, raft_claims.EntryLost)] == [
         ("n3", 1),
         ("n4", 1),
         ("n5", 1),
     ]
     later = why_committed(trace, old, index, course.world.steps)
-    assert (type(later[0]), later[0].term) == (claims.CommitLearned, 2)
-    (removed,) = of_type(later, claims.EntryRemoved)
-    assert (removed.term, removed.removal, counts(removed)) == (1, claims.Removal.TRUNCATED, [(2, 5, 3)])
+    assert (type(later[0]), later[0].term) == (raft_claims.CommitLearned, 2)
+    (removed,) = of_type(later, raft_claims.EntryRemoved)
+    assert (removed.term, removed.removal, counts(removed)) == (1, raft_claims.Removal.TRUNCATED, [(2, 5, 3)])
 
 
 def test_rejected_append_is_not_reported_as_replicated():
     trace, _ = traced_run(Setup(seed=109, steps=6_000))
     answer = why_committed(trace, "n4", 10, 1_754)
-    assert not of_type(answer, claims.EntryReplicated)
-    (rejected,) = of_type(answer, claims.EntryRejected)
-    assert rejected == claims.EntryRejected(1_538, "n5", 10, 1, 1_576, claims.Rejection.MISSING_ENTRY, 9)
+    assert not of_type(answer, raft_claims.EntryReplicated)
+    (rejected,) = of_type(answer, raft_claims.EntryRejected)
+    assert rejected == raft_claims.EntryRejected(1_538, "n5", 10, 1, 1_576, raft_claims.Rejection.MISSING_ENTRY, 9)
     assert render(rejected) == "n5 rejects m1576 with entry 10: it lacks entry 9"
 
 
@@ -244,7 +250,10 @@ def test_joint_configuration_counts_both_majorities():
     trace, course = with_schedule("at 1 remove followers.3,followers.4")
     leader = election_wins(trace)[0].node
     reports = [
-        report for turn in trace.reconfigurations for report in turn.reports if isinstance(report, MembershipChanged)
+        report
+        for turn in trace.index(LogReplay).reconfigurations
+        for report in turn.reports
+        if isinstance(report, MembershipChanged)
     ]
     joint, final = [report.index for report in reports if report.index and not report.committed]
     sizes = [
@@ -259,8 +268,8 @@ def test_commit_is_counted_in_the_configuration_of_its_time():
     trace, course = with_schedule("at 0.5 pause n2 for 1.5s", "at 1 remove n4,n5")
     paused = next(one.step for one in trace.events if getattr(one.event, "state", "") == "paused")
     answer = why_committed(trace, "n2", trace.int_value("n2", "last_index", paused) + 1, course.world.steps)
-    (committed,) = of_type(answer, claims.EntryCommitted)
-    shrunk = trace.reconfigurations[-1]
+    (committed,) = of_type(answer, raft_claims.EntryCommitted)
+    shrunk = trace.index(LogReplay).reconfigurations[-1]
     assert committed.step < shrunk.step < answer[0].step
     assert [each.voters for each in committed.quorum.sets] == [PARTITIONED.members]
     assert committed.quorum.reached
@@ -271,7 +280,7 @@ def test_commit_without_a_quorum_is_flagged():
         Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
     )
     answers = [why_committed(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
-    unsafe = [claim for claim in of_type(answers, claims.EntryCommitted) if claim.quorum.missed]
+    unsafe = [claim for claim in of_type(answers, raft_claims.EntryCommitted) if claim.quorum.missed]
     assert [(2, 5, 3)] in map(counts, unsafe)
     assert all(("WITHOUT A QUORUM" in render(claim)) == (claim in unsafe) for claim in answers)
 
@@ -304,8 +313,8 @@ def test_status_of_an_isolated_leader_lists_the_silent_peers():
     cut = next(one.step for one in trace.events if one.event.at_us == 10**6)
     answer = describe_nodes(trace, [first], first_step_down(trace).step - 1)
     assert (answer[0].node, answer[0].role, answer[0].term) == (first, "leader", 1)
-    assert len(of_type(answer, claims.PeerSilent)) == 3
-    assert not of_type(describe_nodes(trace, [first], cut), claims.PeerSilent)
+    assert len(of_type(answer, raft_claims.PeerSilent)) == 3
+    assert not of_type(describe_nodes(trace, [first], cut), raft_claims.PeerSilent)
 
 
 @pytest.mark.parametrize("seed", range(8))
@@ -336,6 +345,6 @@ def test_lost_message_names_its_fault():
 
 def test_pattern_question_explains_the_newest_match():
     trace, course = traced_run(PARTITIONED)
-    pattern = parse_command("why role leader").pattern
+    pattern = parse_command("why role leader", PROTOCOLS).pattern
     assert why_newest(trace, pattern, PARTITIONED.members, course.world.steps)[0].step == election_wins(trace)[-1].step
     assert why_newest(trace, pattern, PARTITIONED.members, 1) == []

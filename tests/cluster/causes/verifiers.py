@@ -6,8 +6,9 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from cluster.causes import claims
-from cluster.causes.claims import EntrySource, Obstacle, Rejection, Removal
-from cluster.core.effects import FromClient, FromClients, FromPeer, Met, Order
+from cluster.causes.raft import claims as raft_claims
+from cluster.causes.raft.claims import EntrySource, Obstacle, Rejection, Removal
+from cluster.core.effects import FromClient, FromClients, FromPeer, Met, Order, Retune
 from cluster.core.kv.ops import InSession
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -114,7 +115,7 @@ def check_summary(summary, message):
     require(summary.kind in kinds, f"the kind is one of {kinds}")
     has_entries = isinstance(payload, AppendEntries) and bool(payload.entries)
     real = {
-        "term": payload.term if is_raft(message) else 0,
+        "term": payload.term if is_raft(message) else None,
         "candidate_log": (payload.last_index, payload.last_term) if isinstance(payload, RequestVote) else None,
         "granted": getattr(payload, "granted", None),
         "entries": (payload.prev_index + 1, payload.prev_index + len(payload.entries)) if has_entries else None,
@@ -123,7 +124,7 @@ def check_summary(summary, message):
         "match_index": getattr(payload, "match_index", None),
         "snapshot_index": payload.index if isinstance(payload, InstallSnapshot) else None,
     }
-    require_equal({name: getattr(summary, name) for name in real}, real, "the content")
+    require_equal({name: getattr(summary, name, None) for name in real}, real, "the content")
 
 
 def check_received(number, sender, turn, facts):
@@ -199,7 +200,7 @@ def verify_traffic_pending(claim, facts):
         require(message.is_pending_after(claim.step), f"m{number} was not in flight")
 
 
-@verifies(claims.PeerSilent)
+@verifies(raft_claims.PeerSilent)
 def verify_peer_silent(claim, facts):
     truth = facts.truth
     earlier = truth.turns_until(claim.node, claim.until)
@@ -286,6 +287,8 @@ def check_input(claimed, turn, facts):
             require_equal(Order(claimed.verb, claimed.argument), turn.input, "the input")
         case claims.PeersInput():
             require_equal(Met(claimed.nodes), turn.input, "the input")
+        case claims.TuneInput():
+            require(isinstance(turn.input, Retune), "no settings were changed")
         case claims.ClientInput():
             operations = operations_of(turn)
             require_equal(claimed.count, len(operations), "the number of requests")
@@ -352,7 +355,7 @@ def check_role_change(claimed, turn):
 
 def check_effects(claimed, turn):
     if turn.is_start:
-        require_equal(claimed, claims.Effects(), "the effect of a start")
+        require_equal(claimed, raft_claims.RaftEffects(), "the effect of a start")
         return
     before = turn.before
     after = turn.after
@@ -386,7 +389,7 @@ def verify_handled(claim, facts):
     require_any(facts.truth.turns_at(claim.node, claim.step), lambda turn: check_handled(claim, turn, facts))
 
 
-@verifies(claims.NodeStatus)
+@verifies(raft_claims.NodeStatus)
 def verify_node_status(claim, facts):
     state = facts.truth.state(claim.node, claim.step)
     require_equal(claim.process, facts.truth.process(claim.node, claim.step), "the process state")
@@ -423,7 +426,7 @@ def verify_client_requested(claim, facts):
 # ---- elections -------------------------------------------------------------------------------------------------------
 
 
-@verifies(claims.VoteReceived)
+@verifies(raft_claims.VoteReceived)
 def verify_vote_received(claim, facts):
     voter = claim.message.sender
 
@@ -446,7 +449,7 @@ def verify_vote_received(claim, facts):
     require_any(facts.truth.turns_at(claim.message.receiver, claim.step), check)
 
 
-@verifies(claims.VoteRejected)
+@verifies(raft_claims.VoteRejected)
 def verify_vote_rejected(claim, facts):
     def check(turn):
         request = check_received(claim.message, claim.candidate, turn, facts).payload
@@ -465,7 +468,7 @@ def timer_changes(facts, node):
     return [turn for turn in facts.truth.turns[node] if turn.before.election_due_us != turn.after.election_due_us]
 
 
-@verifies(claims.TimerReset)
+@verifies(raft_claims.TimerReset)
 def verify_timer_reset(claim, facts):
     require_equal(claim.step, claim.cause.step, "the step of the cause")
     changes = timer_changes(facts, claim.cause.node)
@@ -479,7 +482,7 @@ def verify_timer_reset(claim, facts):
     require_any([pair for pair in pairwise(changes) if pair[0].step == claim.step], check)
 
 
-@verifies(claims.TimerExpiredBefore)
+@verifies(raft_claims.TimerExpiredBefore)
 def verify_timer_expired_before(claim, facts):
     changes = timer_changes(facts, claim.node)
     first = next(
@@ -550,7 +553,7 @@ def check_commit_rose(claim, turn, facts):
     return check_entry(claim, turn.after, facts)
 
 
-@verifies(claims.EntryCommitted)
+@verifies(raft_claims.EntryCommitted)
 def verify_entry_committed(claim, facts):
     def check(turn):
         term = check_commit_rose(claim, turn, facts)
@@ -569,7 +572,7 @@ def source_of(turn):
     return EntrySource.LEADER if from_leader else EntrySource.PROPOSAL
 
 
-@verifies(claims.CommitLearned)
+@verifies(raft_claims.CommitLearned)
 def verify_commit_learned(claim, facts):
     def check(turn):
         if turn.is_start:  # the previous process may have had the same commit index
@@ -584,7 +587,7 @@ def verify_commit_learned(claim, facts):
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
 
 
-@verifies(claims.CommitNotTraced)
+@verifies(raft_claims.CommitNotTraced)
 def verify_commit_not_traced(claim, facts):
     truth = facts.truth
     gap = next(
@@ -598,7 +601,7 @@ def verify_commit_not_traced(claim, facts):
     )
 
 
-@verifies(claims.EntryNotCommitted)
+@verifies(raft_claims.EntryNotCommitted)
 def verify_entry_not_committed(claim, facts):
     state = facts.truth.state(claim.node, claim.step)
     term = check_entry(claim, state, facts)
@@ -616,7 +619,7 @@ def verify_entry_not_committed(claim, facts):
     require(applies[claim.obstacle], "that is not the obstacle")
 
 
-@verifies(claims.EntryRemoved)
+@verifies(raft_claims.EntryRemoved)
 def verify_entry_removed(claim, facts):
     def check(turn):
         term = check_entry(claim, turn.before, facts)
@@ -633,7 +636,7 @@ def verify_entry_removed(claim, facts):
     require_any(facts.truth.turns_at(claim.node, claim.step), check)
 
 
-@verifies(claims.EntryAppended)
+@verifies(raft_claims.EntryAppended)
 def verify_entry_appended(claim, facts):
     def check(turn):
         require(
@@ -664,7 +667,7 @@ def reception_of_entry(claim, facts):
     return message.received, replies[0]
 
 
-@verifies(claims.EntryReplicated)
+@verifies(raft_claims.EntryReplicated)
 def verify_entry_replicated(claim, facts):
     truth = facts.truth
     turn, reply = reception_of_entry(claim, facts)
@@ -678,7 +681,7 @@ def verify_entry_replicated(claim, facts):
     )
 
 
-@verifies(claims.EntryRejected)
+@verifies(raft_claims.EntryRejected)
 def verify_entry_rejected(claim, facts):
     turn, reply = reception_of_entry(claim, facts)
     append = turn.input.message
@@ -693,7 +696,7 @@ def verify_entry_rejected(claim, facts):
     require(applies[claim.rejection], "that was not the reason")
 
 
-@verifies(claims.EntryLost)
+@verifies(raft_claims.EntryLost)
 def verify_entry_lost(claim, facts):
     messages = check_losses(claim.losses, facts)
     require_equal(claim.step, min(message.lost_step for message in messages), "the step of the first loss")
@@ -708,6 +711,19 @@ def verify_entry_lost(claim, facts):
 def verify_fault_started(claim, facts):
     require((claim.step, claim.fault, claim.command) in facts.truth.fault_starts, "no such fault began")
     require(claim.ended_step in (None, facts.truth.fault_ends.get(claim.fault)), "the fault did not end then")
+
+
+@verifies(claims.FaultActive)
+def verify_fault_active(claim, facts):
+    truth = facts.truth
+    require((claim.step, claim.fault, claim.command) in truth.fault_starts, "no such fault began")
+    require(claim.node in truth.fault_targets(claim.fault, claim.until), "the fault did not affect the node then")
+
+
+@verifies(raft_claims.NonVoter)
+def verify_non_voter(claim, facts):
+    require(claim.role in ("learner", "observer"), "this role votes")
+    require_equal(claim.role, facts.truth.state(claim.node, claim.step).role, "the role")
 
 
 @verifies(claims.FaultStopped)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.causes.lab.merging import TraceMerger
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import why_turn
@@ -40,7 +41,7 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     count = len(heard)
     assert view.lab is not None
 
-    trace = RunTrace()
+    trace = RunTrace(PROTOCOLS)
     merger = TraceMerger(trace.add, view.lab.at_us)
     for turns in heard:
         merger.add_reports(turns.node, turns.body)

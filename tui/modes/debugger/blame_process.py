@@ -82,7 +82,8 @@ def _run_blame_process() -> None:
     die_with_parent(int(sys.argv[1]))
     debugger = Debugger(msgspec.json.decode(sys.stdin.buffer.read(), type=Setup), lambda name, data: None)
     try:
-        reply = _BlameReply(debugger.answer(LINE))
+        # The screen shows only the text. Claims are an open set of types, which the parent could not decode.
+        reply = _BlameReply(msgspec.structs.replace(debugger.answer(LINE), reasons=()))
     except UsageError as error:
         reply = _BlameReply(refused=str(error))
     sys.stdout.buffer.write(msgspec.json.encode(reply))

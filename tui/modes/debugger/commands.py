@@ -5,14 +5,13 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.causes import debug_commands
-from cluster.causes.pattern_parser import EVENT_NAMES
-from cluster.causes.patterns import MESSAGE
+from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.pattern_parser import pattern_names
 from cluster.commands import verb_at
 from cluster.commands.completion import complete
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import MESSAGE_KINDS
 from tui.state import PreviewLine, hints
 
 USAGES: Final = {
@@ -36,7 +35,7 @@ USAGES: Final = {
 }
 _LIVE_ONLY = frozenset({"break"})
 _UNSUPPORTED_LIVE = frozenset({"back", "delay", "branches", "branch", "compare", "save", "blame"})
-_PATTERNS = (*MESSAGE_KINDS, MESSAGE, *EVENT_NAMES)
+_PATTERNS = pattern_names(PROTOCOLS)
 _WORDS_AFTER_VERB = {
     "to": ("end", "violation", *_PATTERNS),
     "break": ("off", *(f"on {word}" for word in _PATTERNS)),
@@ -82,7 +81,7 @@ def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
 
 def _error_in_line(text: str) -> tuple[PreviewLine, ...]:
     try:
-        debug_commands.parse_command(text)
+        debug_commands.parse_command(text, PROTOCOLS)
     except UsageError as error:
         return (PreviewLine(str(error), "warning"),)
     return ()

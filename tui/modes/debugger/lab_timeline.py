@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from cluster.causes import debug_commands
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import Diagram, DiagramRow, is_first_start
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
@@ -156,7 +157,7 @@ class LabTimeline(DebugRun):
 
     async def ask(self, line: str, step: int) -> Destination | None:
         """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
-        if isinstance(debug_commands.parse_command(line), debug_commands.LabCommand | debug_commands.Undo):
+        if isinstance(debug_commands.parse_command(line, PROTOCOLS), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)
             return None
         return await super().ask(line, step)

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from cluster.causes import debug_commands
 from cluster.causes.diagram import Diagram
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.reasons import Reason
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
@@ -88,7 +89,7 @@ class LiveDebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written, or when the lab is gone.
         """
-        command = debug_commands.parse_command(line)
+        command = debug_commands.parse_command(line, PROTOCOLS)
         debugger = self._debugger
         self._update_view(
             busy=line,

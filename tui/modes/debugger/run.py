@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from cluster.causes import debug_commands
 from cluster.causes.debugger import Answer, DebuggableRun, ReadOnlyDebugger
 from cluster.causes.diagram import HELD, Diagram, DiagramRow
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import violation_text
 from cluster.core.errors import EnvironmentFailed
@@ -95,7 +96,7 @@ class DebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
         """
-        command = debug_commands.parse_command(line)
+        command = debug_commands.parse_command(line, PROTOCOLS)
         self._update_view(busy=line, is_cancelable=isinstance(command, debug_commands.Blame))
         try:
             async with self._debugger_lock:

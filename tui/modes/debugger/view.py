@@ -10,6 +10,7 @@ from collections.abc import Callable
 import msgspec
 
 from cluster.causes.diagram import DiagramRow
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.reasons import Reason
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
@@ -60,7 +61,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     """
 
     source: str = ""
-    branches: tuple[Branch, ...] = (Branch(name="a", trace=RunTrace()),)
+    branches: tuple[Branch, ...] = (Branch(name="a", trace=RunTrace(PROTOCOLS)),)
     current_name: str = "a"
     command: str = ""
     answer: tuple[str, ...] = ()

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from cluster.causes.raft.log_replay import LogReplay
 from cluster.causes.rendering import violation_text
 from cluster.causes.violations import list_violations
 from cluster.core.types import NodeId
@@ -70,5 +71,5 @@ def _committed(branch: Branch, step: int) -> str:
     commit, node = max([(int(trace.value(node, "commit", step) or 0), node) for node in branch.nodes], default=(0, ""))
     if not commit:
         return "nothing committed"
-    term = trace.logs.at(node, step).term_at(commit)
+    term = trace.index(LogReplay).at(node, step).term_at(commit)
     return f"committed up to entry {commit}{f' (term {term})' if term else ''}"

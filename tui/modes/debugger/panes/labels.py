@@ -10,9 +10,10 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
-from cluster.causes.descriptions import describe_effects, entries_carried
+from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram import DiagramRow, count_messages
-from cluster.causes.observations import effects_of
+from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.raft.observations import effects_of, entries_carried
 from cluster.causes.rendering import violation_text
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import turn_that_decided
@@ -137,13 +138,13 @@ def outcome_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for the effects of a message on its receiver, longest first."""
     role = effects_of(turn).role
     if role is not None and role.after == "leader":
-        return describe_effects(turn), f"leads term {role.term}"
-    return (describe_effects(turn),)
+        return describe_effects(PROTOCOLS, turn), f"leads term {role.term}"
+    return (describe_effects(PROTOCOLS, turn),)
 
 
 def state_change_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for a state change that no message triggered, with and without its reason."""
-    change = describe_effects(turn) or "resumes"
+    change = describe_effects(PROTOCOLS, turn) or "resumes"
     role = turn.change("role")
     steps_down = role is not None and role.before == "leader"  # that text already has the reason
     reason = role_change_reason(turn)

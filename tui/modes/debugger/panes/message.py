@@ -17,6 +17,7 @@ from cluster.causes.descriptions import (
     message_content,
 )
 from cluster.causes.diagram import FAULT, FOLD, count_messages
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.types import MS
@@ -64,7 +65,7 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
     if message_record is not None:
         yield from _delivery_rows(trace, message_record, width)
     elif turn is not None:
-        yield ((describe_input(turn, None), "title"),)
+        yield ((describe_input(PROTOCOLS, turn), "title"),)
     if turn is not None:
         yield from _changes_of_receiver(turn, width)
         yield from _unchanged_fields(trace, turn)
@@ -75,7 +76,7 @@ def _delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -
     sending_turn = trace.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
     reason = f": “{labels.vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
-    yield from wrapped(message_content(sent) + reason, width, "text", lines_max=3)
+    yield from wrapped(message_content(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
     disk_note = "  after a disk write" if sending_turn is not None and sending_turn.input_kind == DISK else ""
     yield from wrapped(f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LEAD))
     if (received := message_record.received) is not None:
@@ -100,7 +101,7 @@ def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
         yield (("", ""), (f"{turn.node}: no state change", "dim"))
     for changed in changes:
         yield _change(turn, changed)
-    for text in describe_sent_messages(turn):
+    for text in describe_sent_messages(PROTOCOLS, turn):
         yield from wrapped(text, width, "text", lines_max=2)
 
 

@@ -10,16 +10,13 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from cluster.causes.descriptions import (
-    describe_effects,
-    describe_input,
-    describe_loss,
-    describe_membership_change,
-    entries_carried,
-)
+from cluster.causes.descriptions import describe_effects, describe_input, describe_loss
 from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
+from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.raft.descriptions import describe_membership_change
 from cluster.causes.raft.entries import current_configuration
-from cluster.causes.rendering import entry_range
+from cluster.causes.raft.observations import entries_carried
+from cluster.causes.raft.rendering import entry_range
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import majority
@@ -145,13 +142,13 @@ def _explain_note(row: DiagramRow) -> str:
     turn = row.turns[0]
     role = turn.change("role")
     if turn.input_kind == WAKE:
-        return f"{describe_input(turn, None)}. The node must account for the pause before trusting its timers."
+        return f"{describe_input(PROTOCOLS, turn)}. The node must account for the pause before trusting its timers."
     text = f"{turn.node}: {labels.state_change_labels(turn)[0]}."
     if role is not None and role.after == "precandidate":
         began = f"{turn.node}'s election timer expires ({labels.role_change_reason(turn)})."
         return f"{began} A pre-vote comes first, so that a node that cannot win does not disrupt the cluster."
     if role is not None and role.before == "leader":
-        return f"{turn.node} {describe_effects(turn)}. A leader cannot commit without a majority."
+        return f"{turn.node} {describe_effects(PROTOCOLS, turn)}. A leader cannot commit without a majority."
     return text
 
 
@@ -227,8 +224,11 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     receivers = _joined_names(message.receiver for message in sent)
     truncation = next((turn for turn in row.turns if turn.truncated is not None), None)
     if truncation is not None and truncation.truncated is not None:
-        entries_text = f"{truncation.node} has {entry_range(*truncation.truncated)} from another term, in conflict with {leader}'s log"
-        pronoun = "it" if truncation.truncated[0] == truncation.truncated[1] else "them"
+        first, last = truncation.truncated
+        entries_text = (
+            f"{truncation.node} has {entry_range(first, last)} from another term, in conflict with {leader}'s log"
+        )
+        pronoun = "it" if first == last else "them"
         return f"{entries_text}. {truncation.node} truncates {pronoun} and appends {leader}'s entries."
     follows = [
         turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader
@@ -275,7 +275,7 @@ def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
             text = f"{senders} gossips its view of the nodes to {receivers}. Elections do not depend on gossip"
         case _:
             text = f"{senders} to {receivers}: {labels.arrow_labels(sent[0])[0]}"
-    changes = [f"{turn.node} {change}" for turn in row.turns if (change := describe_effects(turn))]
+    changes = [f"{turn.node} {change}" for turn in row.turns if (change := describe_effects(PROTOCOLS, turn))]
     return ". ".join([text, *(["; ".join(changes)] if changes else [])]) + "."
 
 

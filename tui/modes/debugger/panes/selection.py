@@ -15,6 +15,7 @@ import msgspec
 
 from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram import FOLD, ROW_SPAN_MAX_US, DiagramRow
+from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.core.types import Micros
 from cluster.telemetry.turns import Turn
 from tui.modes.debugger.state import DebuggerState
@@ -117,7 +118,7 @@ def _importance_of_turn(candidate: Turn) -> int:
     return (
         3 * (candidate.change("role") is not None)
         + 2 * (candidate.truncated is not None)
-        + bool(describe_effects(candidate))
+        + bool(describe_effects(PROTOCOLS, candidate))
     )
 
 

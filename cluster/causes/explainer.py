@@ -1,0 +1,238 @@
+"""The interface through which a protocol adds its messages, events and explanations to the debugger.
+
+To make a protocol debuggable, subclass `Explainer`, register the text of its claims with `rendering.render`, and give
+the trace a `ProtocolSet` that contains the explainer. Every member has a default, so a protocol that only lists its
+message kinds already gets searches, causal chains, the diagram and the exports.
+
+A turn is one node's handling of one input, a step is one numbered event of the run, and a claim is one checkable line
+of an answer. Three field names are conventions: the targets `leader` and `followers` select nodes by "role" and "term",
+and a pattern that is only a node's name matches changes of its "role" or "leader".
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from enum import Enum, auto
+from typing import TYPE_CHECKING, ClassVar, Protocol
+
+import msgspec
+
+from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import SentMessage, TraceReport, Turn, Value
+from cluster.telemetry.violations import ViolationDetail
+
+if TYPE_CHECKING:
+    from cluster.causes.pattern_parser import WordReader
+    from cluster.causes.patterns import Pattern
+    from cluster.causes.trace import Gap, RunTrace
+
+
+class Traffic(Enum):
+    """How prominently a kind of message is shown when it changes nothing important."""
+
+    NOTABLE = auto()  # always has its own row in the diagram
+    ROUTINE = auto()  # collapsed in the diagram
+    PERIODIC = auto()  # also only counted in a Mermaid export
+    BACKGROUND = auto()  # also left out of the other exports, and of the messages that a step lists
+
+
+class MessageKind(msgspec.Struct, frozen=True):
+    """A kind of message.
+
+    Attributes:
+        alias: Another name that patterns accept.
+        is_response: Whether similar messages to one node share a row in the diagram. Otherwise, broadcasts do.
+        awaited_by: The role in which a node waits for this message. In any other role, the message is routine.
+    """
+
+    name: str
+    traffic: Traffic = Traffic.NOTABLE
+    alias: str = ""
+    is_response: bool = False
+    awaited_by: str = ""
+
+
+class Argument(Enum):
+    """The type of the optional word after an event's name."""
+
+    NUMBER = auto()
+    KEY = auto()
+
+
+class EventType(msgspec.Struct, frozen=True):
+    """An event that `to`, `find`, `break` and `why` accept, by default as `NAME [VALUE] [of NODES]` or `NODE NAME`.
+
+    Attributes:
+        matches: Checks whether a turn contains the event. None for an event outside the nodes, such as a crash.
+        is_input: Whether `to` stops before the matching turn instead of after it.
+        choices: The valid values, if the event's value is one of a few words.
+        shorthands: Words that stand for the event with a value, as (word, value).
+        read: Parses the words after the name instead of the default syntax. The given pattern has the event's name,
+            and in `of` the node that preceded it.
+    """
+
+    name: str
+    description: str
+    matches: Callable[[Turn, Pattern], bool] | None = None
+    is_input: bool = False
+    argument: Argument | None = None
+    choices: tuple[str, ...] = ()
+    aliases: tuple[str, ...] = ()
+    shorthands: tuple[tuple[str, str], ...] = ()
+    read: Callable[[WordReader, Pattern], Pattern] | None = None
+
+
+class Causes(msgspec.Struct, frozen=True):
+    """The causes of a turn, and the earlier turn or gap with which the causal chain continues, if any."""
+
+    claims: Sequence[Claim]
+    earlier: Turn | Gap | None = None
+
+
+class Listing(msgspec.Struct, frozen=True):
+    """The output of `show NODE PART`. `claims` repeats the lines as structured data, if the part has such a form."""
+
+    lines: Sequence[str]
+    claims: Sequence[Claim] = ()
+
+
+class ViolationSubject(msgspec.Struct, frozen=True):
+    """A violation of `invariant` at `step`. `cited_nodes` are named in the checker's records; None if it cites none."""
+
+    step: int
+    invariant: str
+    detail: ViolationDetail
+    cited_nodes: tuple[NodeId, ...] | None
+
+
+class TraceIndex(Protocol):
+    """Data that a protocol derives from the turns as they are traced. `RunTrace.index` returns it."""
+
+    def add(self, turn: Turn) -> None: ...
+
+
+class Explainer:
+    """What the debugger knows about one protocol. A method that returns None leaves the answer to the generic code.
+
+    Attributes:
+        message_fields: The payload fields that a pattern can compare, as in `with term > 1`.
+        fields: The node fields whose changes are traced, with their initial values.
+        notable_fields: The fields whose change gives a message its own row in the diagram.
+        durable_fields: The fields that a process can start with only if it has run before.
+        parts: The names that `show NODE PART` accepts.
+        invariants: The invariants that `explain_violation` handles.
+    """
+
+    message_kinds: ClassVar[Sequence[MessageKind]] = ()
+    message_fields: ClassVar[Sequence[str]] = ()
+    events: ClassVar[Sequence[EventType]] = ()
+    fields: ClassVar[Mapping[str, Value]] = {}
+    notable_fields: ClassVar[Sequence[str]] = ()
+    durable_fields: ClassVar[Sequence[str]] = ()
+    parts: ClassVar[Sequence[str]] = ()
+    invariants: ClassVar[Sequence[str]] = ()
+    indexes: ClassVar[Sequence[type[TraceIndex]]] = ()
+
+    # ---- single records -----------------------------------------------------------------------------------------
+
+    def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
+        """Add the important fields of one of this protocol's messages to its summary."""
+        return summary
+
+    def grouping_key(self, sent: SentMessage) -> Hashable:
+        """Return a value that is equal for this protocol's messages if they may share a row in the diagram."""
+        return None
+
+    def refine(self, handled: Handled, turn: Turn) -> Handled:
+        """Add details of the input, or the effects, to the description of a turn."""
+        return handled
+
+    def event_claims(self, turn: Turn) -> Sequence[Claim]:
+        """List the events of a turn that deserve a line of their own, and a row in the diagram."""
+        return ()
+
+    # ---- causes -------------------------------------------------------------------------------------------------
+
+    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        """Find the causes of a turn, if there is more to it than its input."""
+        return None
+
+    def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
+        """Find the turn that decided to send a message, if the message left in the later turn `sender`."""
+        return None
+
+    def explain_pattern(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
+    ) -> list[Claim] | None:
+        """Answer `why PATTERN` at `step`. By default, the causes of the newest match are listed."""
+        return None
+
+    def subject_finder(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
+    ) -> Callable[[], tuple[int, str] | None] | None:
+        """For a question asked too early, return a search for the (step, description) at which its subject appears."""
+        return None
+
+    def explain_violation(
+        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+    ) -> list[Claim] | None:
+        """Find the causes of a violation. By default, the causes of its step are listed."""
+        return None
+
+    # ---- node state ---------------------------------------------------------------------------------------------
+
+    def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+        """Describe a node's state for `show NODE`."""
+        return ()
+
+    def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
+        """List what is unusual about a node at `step`, for `why NODE`."""
+        return ()
+
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+        """List one of `parts`. Raise `UsageError` if the trace does not have it."""
+        raise NotImplementedError(part)
+
+    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        """Return the reports with which a node's trace must begin if the steps up to `step` are discarded."""
+        return ()
+
+
+class ProtocolSet:
+    """The protocols of a run, with their combined tables. Where several could answer, the first one does."""
+
+    def __init__(self, *explainers: Explainer) -> None:
+        self.explainers = explainers
+        self.message_kinds = {kind.name: kind for each in explainers for kind in each.message_kinds}
+        self.message_fields = tuple([field for each in explainers for field in each.message_fields])
+        self.fields = {field: initial for each in explainers for field, initial in each.fields.items()}
+        self.notable_fields = frozenset([field for each in explainers for field in each.notable_fields])
+        self.durable_fields = tuple([field for each in explainers for field in each.durable_fields])
+        self.parts = {part: each for each in explainers for part in each.parts}
+        self.background_kinds = self._kinds_with(Traffic.BACKGROUND)
+        self.periodic_kinds = self._kinds_with(Traffic.PERIODIC) | self.background_kinds
+        self._owners = {kind.name: each for each in explainers for kind in each.message_kinds}
+
+    def _kinds_with(self, traffic: Traffic) -> frozenset[str]:
+        return frozenset([name for name, kind in self.message_kinds.items() if kind.traffic is traffic])
+
+    def explainer_of_invariant(self, invariant: str) -> Explainer:
+        """Return the explainer that lists an invariant, or else the first one."""
+        return next((each for each in self.explainers if invariant in each.invariants), self.explainers[0])
+
+    def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
+        return self._owners[summary.kind].summarize(summary, payload)
+
+    def grouping_key(self, sent: SentMessage) -> Hashable:
+        return self._owners[sent.kind].grouping_key(sent)
+
+    def event_claims(self, turn: Turn) -> list[Claim]:
+        return [claim for each in self.explainers for claim in each.event_claims(turn)]
+
+    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        answers = (each.explain_turn(trace, turn) for each in self.explainers)
+        return next((causes for causes in answers if causes is not None), None)
+
+    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> tuple[TraceReport, ...]:
+        return tuple([report for each in self.explainers for report in each.state_reports(trace, node, step)])

@@ -1,0 +1,1 @@
+"""Explanations of gossip: how heartbeats, keys and rumors spread. `explainer` connects them to the debugger."""

@@ -1,0 +1,37 @@
+"""Describes log entries, client operations and membership changes as text."""
+
+from __future__ import annotations
+
+from cluster.causes.raft.observations import effects_of, summarize_operation
+from cluster.causes.raft.rendering import membership_change_text
+from cluster.causes.rendering import operation_text
+from cluster.core.kv.ops import Stamped, decode_write
+from cluster.core.raft.membership import decode_membership
+from cluster.core.raft.messages import Entry, EntryKind
+from cluster.telemetry.turns import Turn
+
+
+def describe_operation(operation: object) -> str:
+    """Describe a client operation: `put colour blue`."""
+    return operation_text(summarize_operation(operation))
+
+
+def describe_entry(entry: Entry) -> str:
+    """Describe the content of a log entry: `put colour blue`."""
+    if entry.kind == EntryKind.NOOP:
+        return "no-op (new leader's first entry)"
+    if entry.kind == EntryKind.CONFIG:
+        membership = decode_membership(entry.data)
+        others = (("outgoing voters", membership.outgoing), ("learners", membership.learners))
+        return ", ".join(
+            [f"voters {' '.join(membership.voters)}", *(f"{what} {' '.join(nodes)}" for what, nodes in others if nodes)]
+        )
+    command = decode_write(entry.data)
+    if not isinstance(command, Stamped):
+        return describe_operation(command)
+    return "clock update" if command.write is None else describe_operation(command.write)
+
+
+def describe_membership_change(turn: Turn) -> str:
+    """Describe how a turn changed the node's membership, or return "" if it did not."""
+    return membership_change_text(effects_of(turn).role)

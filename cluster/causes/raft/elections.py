@@ -1,0 +1,130 @@
+"""Finds the causes of Raft's elections, step-downs and responses. A turn is one node's handling of one input."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.causes.claims import Claim, MessageInput
+from cluster.causes.explainer import Causes
+from cluster.causes.observations import describe_handled, gap_claim
+from cluster.causes.raft.claims import TimerExpiredBefore, TimerReset, VoteReceived
+from cluster.causes.raft.observations import effects_of, is_election_timeout
+from cluster.causes.raft.silence import silent_peers, why_nobody_voted, why_nothing_received
+from cluster.causes.trace import Gap, RunTrace
+from cluster.causes.why import causes_back
+from cluster.core.effects import Order
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
+from cluster.core.raft.ready import VoteHeard
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import DISK, PRE_VOTE_RESPONSE, TIMER, SentMessage, Turn
+
+
+def why_role_changed(trace: RunTrace, turn: Turn) -> Causes | None:
+    """Explain a won election or pre-vote, a step-down or an election timeout. Return None for any other turn."""
+    role = effects_of(turn).role
+    if role is not None and role.after == "leader":
+        began = None if turn.change("term") is not None else trace.change_before(turn, "term")
+        return Causes(_earlier_votes(trace, turn, began, pre=False), began)
+    if role is not None and turn.input_kind == PRE_VOTE_RESPONSE and role.after == "candidate":
+        began = trace.change_before(turn, "election_due_us")  # nothing resets the timer during a pre-vote
+        return Causes(_earlier_votes(trace, turn, began, pre=True), began)
+    if role is not None and role.before == "leader" and not turn.sender:
+        return Causes(list(silent_peers(trace, turn, trace.change_before(turn, "role"))))
+    if is_election_timeout(turn):
+        return Causes(list(_why_timer_expired(trace, turn)))
+    return None
+
+
+def find_raft_decision(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
+    """Find the turn behind a leadership transfer, or behind a vote or acknowledgement that waited for a disk write."""
+    if isinstance(sent.message, TimeoutNow):
+        return _transfer_command(trace, sent, sender) or sender
+    if sender.input_kind != DISK:
+        return None
+    if isinstance(sent.message, RequestVoteResponse | AppendEntriesResponse):
+        requests = (turn for turn in trace.turns_before(sender) if turn.sender == sent.receiver)
+        return next((turn for turn in requests if _is_response(sent, trace, turn)), None)
+    if isinstance(sent.message, RequestVote) and not sent.message.pre:
+        began = trace.change_before(sender, "term")
+        return began if isinstance(began, Turn) else sender
+    return None
+
+
+def _transfer_command(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
+    """Find the command behind a TimeoutNow. There is none if the leader hands over because it left the cluster."""
+    if sender.change("role") is not None:
+        return None
+    for turn in (sender, *trace.turns_before(sender)):
+        if turn.input == Order("transfer", sent.receiver):
+            return turn
+        if turn.change("role") is not None:
+            break
+    return None
+
+
+def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
+    """Check whether `sent` responds to the message that `turn` received. Responses repeat fields of their request."""
+    delivery = trace.message(turn.trigger)
+    request = None if delivery is None else delivery.sent.message
+    match sent.message, request:
+        case RequestVoteResponse(pre=pre, term=term, granted=granted), RequestVote() as original:
+            return pre == original.pre and (term == original.term or not granted)
+        case AppendEntriesResponse(
+            term=term, seq=seq, match_index=index, accepted=accepted
+        ), AppendEntries() as original:
+            same_round = seq == original.seq and (term == original.term or not accepted)
+            return same_round and index in (original.prev_index, original.prev_index + len(original.entries))
+    return False
+
+
+def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre: bool) -> list[Claim]:
+    """List the votes received between `began` and the deciding vote, newest first, with duplicates marked."""
+    if not isinstance(began, Turn):
+        return []
+    votes: list[Claim] = []
+    counted: dict[NodeId, int] = {}  # voter -> the message that carried its vote
+    for turn in trace.turns_between(began, won):
+        vote = next((report for report in turn.reports if isinstance(report, VoteHeard) and report.pre == pre), None)
+        if vote is None:
+            continue
+        if not vote.granted:
+            if vote.term >= trace.int_value(turn.node, "term", began.step):  # rejections from older terms are ignored
+                counted.pop(vote.voter, None)
+            continue
+        received = describe_handled(trace, turn).input
+        assert isinstance(received, MessageInput), "a vote arrives in a message"
+        votes.append(VoteReceived(turn.step, received.message, counted.get(vote.voter)))
+        counted.setdefault(vote.voter, received.message.id)
+    return votes[::-1]
+
+
+def _why_timer_expired(trace: RunTrace, expired: Turn) -> Iterator[Claim]:
+    """Explain an election timeout: what last reset the timer, and what happened to the leader's messages since."""
+    node = expired.node
+    first = expired
+    count = 0
+    reset = trace.change_before(expired, "election_due_us")
+    while isinstance(reset, Turn) and is_election_timeout(reset):
+        first = reset
+        count += 1
+        reset = trace.change_before(reset, "election_due_us")
+    if count:
+        yield TimerExpiredBefore(first.step, node, count, expired.step)
+        yield from why_nobody_voted(trace, node, first.step, expired.step)
+    if reset is None:
+        return
+    if isinstance(reset, Gap):
+        yield gap_claim(reset, expired.step)
+        return
+    yield TimerReset(reset.step, describe_handled(trace, reset), first.step, first.at_us - reset.at_us)
+    awaited = trace.value(node, "leader", reset.step) or trace.value(node, "vote", reset.step)
+    if reset.input_kind == TIMER:  # the node was leader and stepped down
+        yield from list(causes_back(trace, reset))[1:]
+    elif isinstance(awaited, str) and awaited != node:
+        yield from why_nothing_received(trace, node, awaited, reset, first)

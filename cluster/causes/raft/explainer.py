@@ -1,0 +1,114 @@
+"""Connects the Raft explanations to the debugger."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Sequence
+from typing import ClassVar, cast
+
+from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.causes.explainer import Causes, Explainer, Listing, ViolationSubject
+from cluster.causes.patterns import Pattern
+from cluster.causes.questions import resolve_targets
+from cluster.causes.raft import rendering  # noqa: F401 - registers the text of the claims
+from cluster.causes.raft.claims import NonVoter
+from cluster.causes.raft.commitment import why_committed
+from cluster.causes.raft.elections import find_raft_decision, why_role_changed
+from cluster.causes.raft.entries import configuration_reports, first_step_with_entry
+from cluster.causes.raft.log_replay import LogReplay
+from cluster.causes.raft.nodes import silent_peers_of_leader, why_raft_violation
+from cluster.causes.raft.observations import entries_carried, node_status, refine_handled, summarize_raft_message
+from cluster.causes.raft.patterns import RAFT_EVENTS, RAFT_MESSAGES
+from cluster.causes.raft.recorded_log import describe_recorded_log
+from cluster.causes.raft.vote_rejections import why_vote_rejected
+from cluster.causes.silence import gap_claims
+from cluster.causes.trace import RunTrace
+from cluster.core.errors import UsageError
+from cluster.core.raft.messages import AppendEntriesResponse, RaftMessage, RequestVoteResponse
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import FIELDS, MESSAGE_FIELDS, NEW_NODE, SentMessage, TraceReport, Turn
+
+
+class RaftExplainer(Explainer):
+    """Explains elections, replication and commitment, and the violations that no other protocol lists."""
+
+    message_kinds = RAFT_MESSAGES
+    message_fields = MESSAGE_FIELDS
+    events = RAFT_EVENTS
+    fields: ClassVar = dict(zip(FIELDS, NEW_NODE, strict=True))
+    notable_fields = ("role", "term", "vote", "leader")
+    durable_fields = ("term",)
+    parts = ("log", "progress", "store")
+    indexes = (LogReplay,)
+
+    def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
+        return summarize_raft_message(summary, cast(RaftMessage, payload))
+
+    def grouping_key(self, sent: SentMessage) -> Hashable:
+        return sent.term, _is_rejection(sent), entries_carried(sent)
+
+    def refine(self, handled: Handled, turn: Turn) -> Handled:
+        return refine_handled(handled, turn)
+
+    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        return why_role_changed(trace, turn)
+
+    def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
+        return find_raft_decision(trace, sent, sender)
+
+    def explain_pattern(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
+    ) -> list[Claim] | None:
+        if pattern.what == "commit" and pattern.value:
+            # Default to the leader, which decides what is committed.
+            targets = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
+            answer = [claim for node in targets for claim in why_committed(trace, node, int(pattern.value), step)]
+            return answer if answer or pattern.of else None
+        if pattern.what == "rejected":
+            voters = resolve_targets(trace, pattern.of, nodes, step) if pattern.of else nodes
+            answer = why_vote_rejected(trace, tuple(voters), step) if voters else []
+            return answer and [*answer, *gap_claims(trace, voters, answer[0].step, step)]
+        return None
+
+    def subject_finder(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
+    ) -> Callable[[], tuple[int, str] | None] | None:
+        targets = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
+        if pattern.what != "commit" or not pattern.value or not targets:
+            return None
+
+        def find_append() -> tuple[int, str] | None:
+            appended = first_step_with_entry(trace, targets[0], int(pattern.value))
+            return None if appended is None else (appended, f"{targets[0]} appends entry {pattern.value}")
+
+        return find_append
+
+    def explain_violation(
+        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+    ) -> list[Claim] | None:
+        return why_raft_violation(trace, violation, nodes)
+
+    def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+        return [node_status(trace, node, step)]
+
+    def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
+        role = trace.value(node, "role", step)
+        if role in ("learner", "observer") and trace.gap_at(node, step) is None:
+            return [NonVoter(step, node, str(role))]
+        return silent_peers_of_leader(trace, node, step)
+
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+        if part != "log":
+            raise UsageError(f"'{part}' is available only in a simulated run; 'show n1 log' works here")
+        return Listing(describe_recorded_log(trace, node, step))
+
+    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        return configuration_reports(trace, node, step)
+
+
+def _is_rejection(sent: SentMessage) -> bool:
+    match sent.message:
+        case RequestVoteResponse(granted=granted):
+            return not granted
+        case AppendEntriesResponse(accepted=accepted):
+            return not accepted
+    return False

@@ -1,0 +1,82 @@
+"""Describes the state of Raft nodes, and explains a violation of a Raft or client invariant from that state."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from cluster.causes.claims import Claim, ClientRequested
+from cluster.causes.explainer import ViolationSubject
+from cluster.causes.observations import claim_of_external_event, claim_of_turn
+from cluster.causes.questions import resolve_targets
+from cluster.causes.raft.observations import node_status, operation_of, requests_of, summarize_operation
+from cluster.causes.raft.silence import silent_peers
+from cluster.causes.reasons import shorten_chain
+from cluster.causes.trace import RunTrace
+from cluster.core.kv.ops import Cas, Get, Put
+from cluster.core.types import NodeId
+from cluster.telemetry.events import ProcessChanged
+from cluster.telemetry.turns import REQUEST, ExternalEvent
+from cluster.telemetry.violations import ViolationDetail
+
+
+def why_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
+    """List the client requests and node states behind a violation. Return None if the step itself explains it."""
+    step = violation.step
+    if violation.cited_nodes is not None:
+        return None if trace.turns_at(step) else describe_nodes(trace, violation.cited_nodes or nodes, step)
+    named = [node for node in nodes if node in violation.detail.nodes]
+    leader = [node for node in resolve_targets(trace, ("leader",), nodes, step) if node not in named]
+    return [
+        *_requests(trace, violation.detail, step),
+        *(node_status(trace, node, step) for node in leader if named),
+        *shorten_chain([*describe_nodes(trace, named or nodes, step), *_elections_won(trace, named, step)]),
+    ]
+
+
+def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[Claim]:
+    """Describe the state of these nodes and, for each leader among them, its unresponsive peers."""
+    answer: list[Claim] = [node_status(trace, node, step) for node in nodes]
+    for node in nodes:
+        answer += silent_peers_of_leader(trace, node, step)
+    for node in nodes:
+        process = _last_process_change(trace, node, step)
+        if process is not None and trace.process_state(node, step) != "up":
+            answer.append(claim_of_external_event(process))
+    return shorten_chain(answer)
+
+
+def silent_peers_of_leader(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+    """If `node` is a leader at `step`, list the peers from which it has received nothing for a long time."""
+    turns = trace.turns_of(node, step)
+    if not turns or trace.value(node, "role", step) != "leader" or trace.gap_at(node, step) is not None:
+        return []
+    return list(silent_peers(trace, turns[-1], trace.last_change(node, "role", step)))
+
+
+def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEvent | None:
+    earlier = (record for record in reversed(trace.events) if record.step <= step)
+    return next(
+        (record for record in earlier if isinstance(record.event, ProcessChanged) and record.event.node == node), None
+    )
+
+
+def _requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
+    """List the newest write of each value and the newest read at each node that the violation names, newest first."""
+    values = set(detail.values)
+    readers = set(detail.nodes)
+    for turn in reversed([turn for turn in trace.turns if turn.input_kind == REQUEST and turn.step <= step]):
+        for operation in map(operation_of, requests_of(turn)):
+            if isinstance(operation, Put | Cas) and operation.key == detail.key and operation.value in values:
+                values.remove(operation.value)
+            elif isinstance(operation, Get) and operation.key == detail.key and turn.node in readers:
+                readers.remove(turn.node)
+            else:
+                continue
+            yield ClientRequested(turn.step, turn.node, summarize_operation(operation))
+
+
+def _elections_won(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
+    for node in nodes:
+        elected = trace.last_change(node, "role", step)
+        if elected is not None and trace.value(node, "role", step) == "leader":
+            yield claim_of_turn(trace, elected)

@@ -1,0 +1,165 @@
+"""Reads Raft's messages, effects and node states from single turns. A turn is one node's handling of one input."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.causes.claims import (
+    ClientInput,
+    Handled,
+    MessageInput,
+    MessageSummary,
+    Operation,
+    TimerInput,
+    TraceIncomplete,
+)
+from cluster.causes.observations import gap_claim
+from cluster.causes.raft.claims import NodeStatus, RaftEffects, RaftMessageSummary, RaftTimerInput, RoleChange, VoteCast
+from cluster.causes.trace import RunTrace
+from cluster.core.effects import FromClient, FromClients
+from cluster.core.kv.ops import Cas, Delete, Get, InSession, Put
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+)
+from cluster.core.raft.ready import RoleChanged, VoteDecided
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import RECORD, START, TIMER, SentMessage, Turn
+
+
+def entries_carried(sent: SentMessage) -> tuple[int, int] | None:
+    """Return the first and last index of the entries in a message, or None if it has none."""
+    return _entry_range(sent.message)
+
+
+def _entry_range(message: object) -> tuple[int, int] | None:
+    if not isinstance(message, AppendEntries) or not message.entries:
+        return None
+    return message.prev_index + 1, message.prev_index + len(message.entries)
+
+
+def summarize_raft_message(base: MessageSummary, message: RaftMessage) -> RaftMessageSummary:
+    """Add the term and the other important fields of a Raft message to its summary."""
+    summary = RaftMessageSummary(base.id, base.kind, base.sender, base.receiver, message.term)
+    match message:
+        case RequestVote():
+            return replace(summary, candidate_log=(message.last_index, message.last_term))
+        case RequestVoteResponse():
+            return replace(summary, granted=message.granted)
+        case AppendEntries():
+            return replace(summary, entries=_entry_range(message), commit=message.commit)
+        case AppendEntriesResponse():
+            return replace(summary, accepted=message.accepted, match_index=message.match_index)
+        case InstallSnapshot():
+            return replace(summary, snapshot_index=message.index)
+    return summary
+
+
+def requests_of(turn: Turn) -> tuple[FromClient, ...]:
+    """Return the client requests that a turn handled."""
+    inputs = turn.input.requests if isinstance(turn.input, FromClients) else (turn.input,)
+    return tuple([request for request in inputs if isinstance(request, FromClient)])
+
+
+def operation_of(request: FromClient) -> object:
+    """Return a request's operation without its session wrapper."""
+    return request.operation.write if isinstance(request.operation, InSession) else request.operation
+
+
+def summarize_operation(operation: object) -> Operation:
+    """Describe an operation by its name, key and value."""
+    inner = operation.write if isinstance(operation, InSession) else operation
+    key = inner.key if isinstance(inner, Put | Get | Cas | Delete) else None
+    value = inner.value if isinstance(inner, Put | Cas) else None
+    return Operation(type(inner).__name__, key, value)
+
+
+def is_election_timeout(turn: Turn) -> bool:
+    """Check whether the election timer expired in a turn.
+
+    A change of the election deadline is not enough: a new process and a leader that steps down also set a deadline,
+    although no election timer was running before.
+    """
+    role = turn.change("role")
+    timer = turn.change("election_due_us")
+    return (
+        turn.input_kind == TIMER
+        and timer is not None
+        and timer.before is not None
+        and (role is None or role.before != "leader")
+    )
+
+
+def effects_of(turn: Turn) -> RaftEffects:
+    """Return the changes that a turn caused.
+
+    START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
+    """
+    if turn.input_kind in (START, RECORD):
+        return RaftEffects()
+    leader = turn.change("leader")
+    commit = turn.change("commit")
+    votes = [report for report in turn.reports if isinstance(report, VoteDecided)]
+    follows = None
+    if leader is not None and isinstance(leader.after, str) and leader.after != turn.node:
+        follows = leader.after
+    return RaftEffects(
+        role=_role_change(turn),
+        follows=follows,
+        votes=tuple([VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
+        truncated=turn.truncated,
+        commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
+    )
+
+
+def _role_change(turn: Turn) -> RoleChange | None:
+    role = turn.change("role")
+    if role is None:
+        return None
+    report = next((report for report in reversed(turn.reports) if isinstance(report, RoleChanged)), None)
+    if report is None:
+        return RoleChange(str(role.before), str(role.after), 0, None)
+    return RoleChange(str(role.before), str(role.after), report.term, report.cause)
+
+
+def refine_handled(handled: Handled, turn: Turn) -> Handled:
+    """Add Raft's effects to the description of a turn, and what Raft knows about its input."""
+    input = handled.input
+    if isinstance(input, MessageInput):
+        responses = (sent.message for sent in turn.sent if sent.receiver == turn.sender)
+        is_rejected = any(
+            isinstance(response, AppendEntriesResponse) and not response.accepted for response in responses
+        )
+        input = replace(input, rejected=is_rejected)
+    elif isinstance(input, TimerInput):
+        input = RaftTimerInput(is_election_timeout(turn))
+    elif isinstance(input, ClientInput) and (requests := requests_of(turn)):
+        input = replace(input, first=summarize_operation(requests[0].operation))
+    return replace(handled, input=input, effects=effects_of(turn))
+
+
+def node_status(trace: RunTrace, node: NodeId, step: int) -> NodeStatus | TraceIncomplete:
+    """Describe a node's state after `step`, or the gap that hides it."""
+    gap = trace.gap_at(node, step)
+    if gap is not None:
+        return gap_claim(gap, step)
+    vote = trace.value(node, "vote", step)
+    leader = trace.value(node, "leader", step)
+    process = trace.process_state(node, step)
+    return NodeStatus(
+        step=step,
+        node=node,
+        process="up" if process == "starting" else process,
+        role=str(trace.value(node, "role", step)),
+        term=trace.int_value(node, "term", step),
+        vote=vote if isinstance(vote, str) else None,
+        leader=leader if isinstance(leader, str) else None,
+        last_index=trace.int_value(node, "last_index", step),
+        last_term=trace.int_value(node, "last_term", step),
+        durable_index=trace.int_value(node, "durable_index", step),
+        commit=trace.int_value(node, "commit", step),
+    )

@@ -1,0 +1,96 @@
+"""The Raft messages and events that a search pattern can name: `RequestVote`, `role leader`, `commit 21`, `put k0`."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster.causes.explainer import Argument, EventType, MessageKind, Traffic
+from cluster.causes.patterns import Pattern
+from cluster.causes.raft.observations import operation_of, requests_of
+from cluster.core.kv.ops import Cas, Get, Put
+from cluster.core.raft.ready import VoteDecided
+from cluster.telemetry.turns import (
+    APPEND,
+    APPEND_RESPONSE,
+    HEARTBEAT,
+    HEARTBEAT_RESPONSE,
+    PRE_VOTE,
+    PRE_VOTE_RESPONSE,
+    REQUEST,
+    REQUEST_VOTE,
+    SNAPSHOT,
+    SNAPSHOT_RESPONSE,
+    TIMEOUT_NOW,
+    VOTE_RESPONSE,
+    Turn,
+)
+
+_OPERATIONS: Final[dict[str, type[Get | Put | Cas]]] = {"get": Get, "put": Put, "cas": Cas}
+
+
+def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
+    """Check whether a turn handled a `kind` request for `key`. Workload keys have prefixes, so a suffix matches."""
+    operations = [operation_of(request) for request in requests_of(turn)]
+    return any(
+        isinstance(operation, kind) and (not key or f"/{operation.key}".endswith(f"/{key}")) for operation in operations
+    )
+
+
+def _receives_operation(turn: Turn, pattern: Pattern) -> bool:
+    return turn.input_kind == REQUEST and _has_request(turn, _OPERATIONS[pattern.what], pattern.value)
+
+
+def _changes_field(turn: Turn, pattern: Pattern) -> bool:
+    changed = turn.change(pattern.what)
+    return changed is not None and pattern.value in ("", str(changed.after))
+
+
+def _commits(turn: Turn, pattern: Pattern) -> bool:
+    changed = turn.change("commit")
+    if changed is None:
+        return False
+    return not pattern.value or int(changed.before or 0) < int(pattern.value) <= int(changed.after or 0)
+
+
+def _decides_vote(turn: Turn, pattern: Pattern) -> bool:
+    granted = pattern.what == "vote"
+    return any(
+        isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports
+    )
+
+
+def _truncates(turn: Turn, pattern: Pattern) -> bool:
+    return turn.truncated is not None
+
+
+RAFT_EVENTS: Final = (
+    EventType(
+        "role",
+        "a node becomes leader, candidate, precandidate or follower",
+        _changes_field,
+        choices=("leader", "candidate", "precandidate", "follower"),
+        shorthands=(("leader", "leader"), ("candidate", "candidate"), ("election", "candidate")),
+    ),
+    EventType("term", "a node enters a term", _changes_field, argument=Argument.NUMBER),
+    EventType("vote", "a node grants a vote", _decides_vote),
+    EventType("rejected", "a node rejects a vote request", _decides_vote, aliases=("refused", "reject")),
+    EventType("commit", "a node's commit index reaches an entry", _commits, argument=Argument.NUMBER),
+    EventType("truncate", "a node truncates its log", _truncates, aliases=("cut", "truncated")),
+    EventType("get", "a node receives a read", _receives_operation, argument=Argument.KEY, is_input=True),
+    EventType("put", "a node receives a write", _receives_operation, argument=Argument.KEY, is_input=True),
+    EventType("cas", "a node receives a compare-and-swap", _receives_operation, argument=Argument.KEY, is_input=True),
+)
+# The aliases are etcd's names.
+RAFT_MESSAGES: Final = (
+    MessageKind(REQUEST_VOTE, alias="MsgVote"),
+    MessageKind(VOTE_RESPONSE, alias="MsgVoteResp", is_response=True, awaited_by="candidate"),
+    MessageKind(PRE_VOTE, alias="MsgPreVote"),
+    MessageKind(PRE_VOTE_RESPONSE, alias="MsgPreVoteResp", is_response=True, awaited_by="precandidate"),
+    MessageKind(APPEND, Traffic.ROUTINE, alias="MsgApp"),
+    MessageKind(APPEND_RESPONSE, Traffic.ROUTINE, alias="MsgAppResp", is_response=True),
+    MessageKind(HEARTBEAT, Traffic.PERIODIC, alias="MsgHeartbeat"),
+    MessageKind(HEARTBEAT_RESPONSE, Traffic.PERIODIC, alias="MsgHeartbeatResp", is_response=True),
+    MessageKind(SNAPSHOT, Traffic.ROUTINE, alias="MsgSnap"),
+    MessageKind(SNAPSHOT_RESPONSE, Traffic.ROUTINE, is_response=True),
+    MessageKind(TIMEOUT_NOW, alias="MsgTimeoutNow"),
+)

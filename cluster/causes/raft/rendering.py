@@ -1,0 +1,265 @@
+"""Renders the Raft claims as English text. Importing this module registers its functions with `causes.rendering`."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster.causes.raft import claims
+from cluster.causes.raft.claims import EntrySource, Obstacle, Rejection, Removal
+from cluster.causes.rendering import (
+    GAP_PERIODS,
+    counted,
+    effect_phrases,
+    effect_reasons,
+    input_text,
+    loss_cause,
+    losses_text,
+    message_details,
+    reception_text,
+    render,
+)
+from cluster.core.raft.descriptions import describe_role_change, describe_vote
+from cluster.core.raft.reasons import VoteReason
+from cluster.core.types import MS, NodeId
+
+_VOTER_ROLES: Final = ("follower", "precandidate", "candidate", "leader")
+_REMOVALS: Final = {
+    Removal.TRUNCATED: "truncates {entry}",
+    Removal.RESTART: "restarts without {entry}",
+    Removal.SNAPSHOT: "installs a snapshot that discards {entry}",
+}
+_SOURCES: Final = {
+    EntrySource.PROPOSAL: "appends {entry} as leader",
+    EntrySource.LEADER: "appends {entry}",
+    EntrySource.SNAPSHOT: "installs a snapshot that includes {entry}",
+    EntrySource.DISK: "recovers {entry} from disk",
+}
+_OBSTACLES: Final = {
+    Obstacle.OLDER_TERM: "The entry is from an earlier term, so it commits only with an entry of the leader's own term",
+    Obstacle.ACKS_PENDING: "{node} has not received enough acknowledgements yet",
+    Obstacle.NOT_LEADER: "{node} is not the leader, and its commit index is still {commit}",
+}
+_REJECTIONS: Final = {
+    Rejection.STALE_TERM: "it is already in a later term",
+    Rejection.MISSING_ENTRY: "it lacks entry {prev_index}",
+    Rejection.CONFLICT: "its entry {prev_index} is from a different term",
+}
+
+
+def entry_range(first: int, last: int) -> str:
+    """Return `entry 3` or `entries 3 to 5`."""
+    return f"entry {first}" if first == last else f"entries {first} to {last}"
+
+
+@message_details.register
+def _message_details(message: claims.RaftMessageSummary) -> str:
+    term = f"term {message.term}"
+    if message.candidate_log is not None:
+        return f"{term}, log ends at {message.candidate_log[0]} (term {message.candidate_log[1]})"
+    if message.granted is not None:
+        return f"{'granted' if message.granted else 'rejected'}, {term}"
+    if message.entries is not None:
+        return f"{term}, {entry_range(*message.entries)}"
+    if message.commit is not None:
+        return f"{term}, commit index {message.commit}"
+    if message.accepted is not None:
+        return f"{term}, {'match index' if message.accepted else 'rejected after entry'} {message.match_index}"
+    if message.snapshot_index is not None:
+        return f"{term}, up to entry {message.snapshot_index}"
+    return term if message.term else ""
+
+
+def membership_change_text(role: claims.RoleChange | None) -> str:
+    """Describe a change of membership (voter, learner or removed), or return "" if there was none."""
+    if role is None:
+        return ""
+    if role.after == "observer":
+        return "leaves the cluster"
+    if role.after == "learner":
+        return "becomes a learner"
+    return "" if role.before in _VOTER_ROLES else "becomes a voter"
+
+
+def _role_change_text(role: claims.RoleChange | None) -> str:
+    if role is None:
+        return ""
+    if role.after == "precandidate":
+        return f"starts a pre-vote for term {role.term + 1}"
+    if role.after == "candidate":
+        return f"becomes a candidate in term {role.term}"
+    if role.after == "leader":
+        return f"becomes leader of term {role.term}"
+    if role.before == "leader":
+        return "steps down" if role.cause is None else f"steps down: “{describe_role_change(role.cause)}”"
+    return membership_change_text(role)
+
+
+def _vote_text(vote: claims.VoteCast) -> str:
+    if vote.pre:
+        return f"{'grants' if vote.granted else 'rejects'} {vote.candidate}'s pre-vote"
+    return f"votes for {vote.candidate}" if vote.granted else f"rejects {vote.candidate}'s vote request"
+
+
+def _vote_reason(cause: VoteReason | None) -> str:
+    return "" if cause is None else f": “{describe_vote(cause)}”"
+
+
+@effect_phrases.register
+def _raft_effects(effects: claims.RaftEffects) -> list[str]:
+    phrases = [_role_change_text(effects.role)]
+    if effects.follows is not None:
+        phrases.append(f"follows {effects.follows}")
+    phrases += map(_vote_text, effects.votes)
+    if effects.truncated is not None:
+        phrases.append(f"truncates {entry_range(*effects.truncated)}")
+    if effects.commit is not None:
+        phrases.append(f"commits up to {effects.commit}")
+    return [phrase for phrase in phrases if phrase]
+
+
+@effect_reasons.register
+def _rejection_reasons(effects: claims.RaftEffects) -> str:
+    return "".join([_vote_reason(vote.cause) for vote in effects.votes if not vote.granted])
+
+
+@input_text.register
+def _timer(input: claims.RaftTimerInput, node: NodeId) -> str:
+    return f"{node}'s election timer expires" if input.election else f"{node}'s timer fires"
+
+
+@render.register
+def _non_voter(claim: claims.NonVoter) -> str:
+    if claim.role == "learner":
+        return f"{claim.node} is a learner: it replicates the log, but does not vote or start elections"
+    return f"{claim.node} is not a Raft member: it takes part only in gossip and failure detection"
+
+
+@render.register
+def _node_status(claim: claims.NodeStatus) -> str:
+    process = {"up": "", "down": "is down, was "}.get(claim.process, f"is {claim.process}, ")
+    vote = f", voted for {claim.vote}" if claim.vote else ""
+    follows = f", follows {claim.leader}" if claim.leader not in (None, claim.node) else ""
+    synced = "" if claim.durable_index == claim.last_index else f", synced up to {claim.durable_index}"
+    log = f"log ends at {claim.last_index} (term {claim.last_term}){synced}, committed up to {claim.commit}"
+    return f"{claim.node}  {process}{claim.role}, term {claim.term}{vote}{follows}; {log}"
+
+
+@render.register
+def _peer_silent(claim: claims.PeerSilent) -> str:
+    parts = [f"{claim.node} receives nothing from {claim.peer} for the next {claim.silent_us // MS} ms"]
+    parts += [losses_text(losses, "between them") for losses in claim.losses]
+    if claim.pending:
+        parts.append(f"{counted(len(claim.pending), 'message')} between them still in flight")
+    return "; ".join(parts)
+
+
+@render.register
+def _vote_received(claim: claims.VoteReceived) -> str:
+    if claim.duplicate_of is None:
+        return reception_text(claim.message)
+    original = f"m{claim.duplicate_of}" if claim.duplicate_of else "an earlier vote"
+    return f"{reception_text(claim.message)}: duplicate of {original}, not counted again"
+
+
+@render.register
+def _vote_rejected(claim: claims.VoteRejected) -> str:
+    request = "pre-vote" if claim.pre else "vote request"
+    return f"{claim.node} rejects {claim.candidate}'s {request} for term {claim.term}{_vote_reason(claim.cause)}"
+
+
+@render.register
+def _timer_reset(claim: claims.TimerReset) -> str:
+    reset = f"{claim.cause.node} resets its election timer, {claim.waited_us // MS} ms before it expires"
+    return f"{reset}: {render(claim.cause)}"
+
+
+@render.register
+def _timer_expired_before(claim: claims.TimerExpiredBefore) -> str:
+    times = "once" if claim.count == 1 else f"{claim.count} times since this step"
+    return f"{claim.node}'s election timer has already expired {times} without contact with a leader"
+
+
+def _entry(index: int, term: int) -> str:
+    return f"entry {index} (term {term})" if term else f"entry {index}"
+
+
+def _voter_set(voters: claims.VoterSet) -> str:
+    names = f" ({', '.join(voters.synced)})" if voters.synced else ""
+    unknown = f", unknown for {', '.join(voters.unknown)}" if voters.unknown else ""
+    return f"{len(voters.synced)} of {counted(len(voters.voters), 'voter')}{names}{unknown}, quorum {voters.needed}"
+
+
+def _quorum(quorum: claims.Quorum | None) -> str:
+    if quorum is None:
+        return "the trace does not show which voters had the entry"
+    if len(quorum.sets) == 1:
+        return f"synced by {_voter_set(quorum.sets[0])}"
+    new, old = quorum.sets
+    return f"synced by {_voter_set(new)} in the new configuration, and by {_voter_set(old)} in the old one"
+
+
+@render.register
+def _entry_committed(claim: claims.EntryCommitted) -> str:
+    unsafe = " WITHOUT A QUORUM" if claim.quorum is not None and claim.quorum.missed else ""
+    return f"leader {claim.node} commits {_entry(claim.index, claim.term)}{unsafe}: {_quorum(claim.quorum)}"
+
+
+@render.register
+def _commit_learned(claim: claims.CommitLearned) -> str:
+    entry = _entry(claim.index, claim.term)
+    if claim.source is EntrySource.DISK:
+        return f"{entry} is committed at {claim.node}: it starts from a snapshot that includes the entry"
+    if claim.source is EntrySource.SNAPSHOT:
+        return (
+            f"{entry} is committed at {claim.node}: it installs a snapshot from {claim.leader} that includes the entry"
+        )
+    return f"{entry} is committed at {claim.node}: it learns the commit index from {claim.leader}"
+
+
+@render.register
+def _commit_not_traced(claim: claims.CommitNotTraced) -> str:
+    entry = _entry(claim.index, claim.term)
+    return f"{entry} was committed at {claim.node} {GAP_PERIODS[claim.cause]}, so the trace does not show how"
+
+
+@render.register
+def _entry_not_committed(claim: claims.EntryNotCommitted) -> str:
+    text = f"{_entry(claim.index, claim.term)} is not committed at {claim.node}: {_quorum(claim.quorum)}"
+    if claim.obstacle is None:
+        return text
+    return f"{text}. {_OBSTACLES[claim.obstacle].format(node=claim.node, commit=claim.commit)}"
+
+
+@render.register
+def _entry_removed(claim: claims.EntryRemoved) -> str:
+    removal = _REMOVALS[claim.removal].format(entry=_entry(claim.index, claim.term))
+    return f"{claim.node} {removal}: {'' if claim.quorum is None else 'it had been '}{_quorum(claim.quorum)}"
+
+
+@render.register
+def _entry_appended(claim: claims.EntryAppended) -> str:
+    return f"{claim.node} {_SOURCES[claim.source].format(entry=_entry(claim.index, claim.term))}"
+
+
+@render.register
+def _entry_replicated(claim: claims.EntryReplicated) -> str:
+    synced = (
+        f"has not synced it by step {claim.until}"
+        if claim.synced_step is None
+        else f"syncs it at step {claim.synced_step}"
+    )
+    return f"{claim.node} accepts entry {claim.index} in m{claim.message} and {synced}"
+
+
+@render.register
+def _entry_rejected(claim: claims.EntryRejected) -> str:
+    why = _REJECTIONS[claim.rejection].format(prev_index=claim.prev_index)
+    return f"{claim.node} rejects m{claim.message} with entry {claim.index}: {why}"
+
+
+@render.register
+def _entry_lost(claim: claims.EntryLost) -> str:
+    first, *others = claim.losses.messages
+    messages = f"m{first} and {len(others)} more" if others else f"m{first}"
+    cause = loss_cause(claim.losses.cause, claim.losses.fault)
+    return f"{messages} to {claim.node} with entry {claim.index} {'are' if others else 'is'} lost: {cause}"

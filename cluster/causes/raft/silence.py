@@ -1,0 +1,112 @@
+"""Explains why a Raft node received nothing from a leader, a follower or the voters: lost messages and faults."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from cluster.causes.claims import Claim, TrafficLost, TrafficPending
+from cluster.causes.observations import claim_of_turn, gap_claim
+from cluster.causes.raft.claims import PeerSilent
+from cluster.causes.raft.observations import effects_of
+from cluster.causes.silence import active_faults, classify_undelivered, gap_claims
+from cluster.causes.trace import Gap, RunTrace, TracedMessage
+from cluster.core.types import MS, Micros, NodeId, sorted_by_number
+from cluster.telemetry.turns import GOSSIP, Turn
+
+# A shorter silence is not worth reporting.
+_SILENCE_MIN_US: Final[Micros] = 100 * MS
+
+
+def why_nothing_received(trace: RunTrace, node: NodeId, other: NodeId, since: Turn, until: Turn) -> Iterator[Claim]:
+    """Explain why `node` received nothing more from `other` between two of its turns."""
+    last = trace.message(since.trigger)
+    begin = since.step if last is None else last.sent.step
+    deliveries = [
+        delivery
+        for delivery in _raft_messages_between(trace, other, node, begin, until.step)
+        if last is None or delivery.sent.number > last.sent.number
+    ]
+    missing = classify_undelivered(trace, deliveries, until.step)
+    for step, losses in missing.lost:
+        yield TrafficLost(step, other, node, losses)
+    if missing.pending:
+        yield TrafficPending(until.step, other, node, missing.pending)
+    for turn in trace.turns_of(other, until.step):
+        # The leader may have stepped down before its last, delayed message arrived.
+        if turn.step > begin and (role := effects_of(turn).role) is not None and role.before == "leader":
+            yield claim_of_turn(trace, turn)
+            break
+    yield from gap_claims(trace, (node, other), begin, until.step)
+    yield from active_faults(trace, (node, other), since.step, until.step, missing.faults, late=bool(missing.pending))
+
+
+def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
+    """List the peers that had been silent for a long time at a leader's turn `until`, and the fate of their messages.
+
+    `elected` is the turn in which it became leader, or the gap that hides that turn.
+    """
+    leader = until.node
+    gap = trace.gap(leader, 0, until.step)
+    since = elected.step if isinstance(elected, Turn) else 0
+    turns = [
+        turn for turn in (until, *trace.turns_before(until)) if gap is None or not gap.overlaps(turn.step, until.step)
+    ]
+    peers = {sent.receiver for turn in turns if turn.step >= since for sent in turn.sent if sent.kind != GOSSIP}
+    silent = [leader]
+    first = turns[1].step if len(turns) > 1 else until.step
+    faults: set[int] = set()
+    late = False
+    for peer in sorted_by_number(peers):
+        last_received = next((turn for turn in turns if turn.sender == peer and turn.input_kind != GOSSIP), None)
+        if last_received is None:
+            yield from gap_claims(trace, (leader,), since, until.step)
+            continue
+        if until.at_us - last_received.at_us < _SILENCE_MIN_US:
+            continue
+        deliveries = [
+            *_raft_messages_between(trace, leader, peer, last_received.step, until.step),
+            *_raft_messages_between(trace, peer, leader, last_received.step, until.step),
+        ]
+        missing = classify_undelivered(trace, deliveries, until.step)
+        message = last_received.trigger if trace.message(last_received.trigger) is not None else 0
+        lost = tuple([losses for _, losses in missing.lost])
+        yield PeerSilent(
+            last_received.step,
+            leader,
+            peer,
+            message,
+            until.step,
+            until.at_us - last_received.at_us,
+            lost,
+            missing.pending,
+        )
+        yield from gap_claims(trace, (peer,), last_received.step, until.step)
+        silent.append(peer)
+        first = min(first, last_received.step)
+        faults |= missing.faults
+        late |= bool(missing.pending)
+    yield from active_faults(trace, silent, first, until.step, faults, late=late)
+
+
+def why_nobody_voted(trace: RunTrace, node: NodeId, since: int, until: int) -> Iterator[Claim]:
+    """List the Raft messages from or to a candidate that were lost between two steps."""
+    lost = (trace.message(record.number) for record in trace.losses if since <= record.step <= until)
+    deliveries = [
+        record
+        for record in lost
+        if record is not None and record.sent.kind != GOSSIP and node in (record.sent.sender, record.sent.receiver)
+    ]
+    missing = classify_undelivered(trace, deliveries, until)
+    for step, losses in missing.lost:
+        yield TrafficLost(step, node, None, losses)
+    yield from [gap_claim(gap, until) for gap in missing.gaps]
+    yield from active_faults(trace, (), until, until, missing.faults)
+
+
+def _raft_messages_between(
+    trace: RunTrace, sender: NodeId, receiver: NodeId, since: int, until: int
+) -> list[TracedMessage]:
+    sent = [sent for turn in trace.turns_of(sender, until) if turn.step >= since for sent in turn.sent]
+    message_ids = [outgoing.number for outgoing in sent if outgoing.receiver == receiver and outgoing.kind != GOSSIP]
+    return [delivery for number in message_ids if (delivery := trace.message(number)) is not None]
