@@ -133,6 +133,11 @@ class Claim(Tagged, frozen=True):
         """The id of the message that the debugger selects for this claim, or 0 if there is none."""
         return 0
 
+    @property
+    def subject_node(self) -> NodeId:
+        """For an event, the node that it is about (see `Pattern.subjects`), or ""."""
+        return ""
+
 
 class Handled(Claim, frozen=True):
     """`node` handled one input. `effects` is None if the trace does not show them."""

@@ -22,7 +22,7 @@ from cluster.causes.export_notes import notes_for
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.observations import node_states
 from cluster.causes.pattern_parser import ROLES
-from cluster.causes.patterns import Hit, Pattern
+from cluster.causes.patterns import Hit, Pattern, event_types
 from cluster.causes.questions import claims_at_step, resolve_targets, why_hit, why_newest
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.causes.rendering import render, violation_text
@@ -159,6 +159,7 @@ class ReadOnlyDebugger(Generic[R]):
         }
         self._step = 0
         self._current_hit: Hit | None = None  # the match that the user went to, which a bare `why` explains
+        self._current_pattern: Pattern | None = None  # the pattern that led to the current step
 
     @property
     def branches(self) -> Mapping[str, R]:
@@ -173,7 +174,7 @@ class ReadOnlyDebugger(Generic[R]):
     @step.setter
     def step(self, step: int) -> None:
         self._step = step
-        self._current_hit = None
+        self._current_hit = self._current_pattern = None
 
     def answer(self, text: str) -> Answer:
         """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
@@ -183,6 +184,9 @@ class ReadOnlyDebugger(Generic[R]):
         )
         if pattern is not None:
             self._check_nodes(pattern.nodes)
+            event = event_types(self.run.trace.protocols).get(pattern.what)
+            if event is not None and event.check_trace is not None:
+                event.check_trace(self.run.trace)
         handler = self.handlers.get(type(command))
         if handler is None:
             raise UsageError(self.unsupported_reason(command))
@@ -255,7 +259,9 @@ class ReadOnlyDebugger(Generic[R]):
         hit = next((hit for hit in self.run.hits(pattern, self.step) if hit.stop_step > self.step), None)
         if hit is None:
             raise NotReached(self._not_found_text(pattern))
-        return self._go_to_hit(hit)
+        answer = self._go_to_hit(hit)
+        self._current_pattern = pattern
+        return answer
 
     def _go_to_hit(self, hit: Hit) -> Answer:
         answer = self._go_to_step(
@@ -346,6 +352,10 @@ class ReadOnlyDebugger(Generic[R]):
             return why_newest(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
         if self._current_hit is not None and self._current_hit.stop_step < self._current_hit.step:
             return why_hit(trace, self._current_hit)
+        pattern = self._current_pattern
+        if pattern is not None and pattern.subjects:  # the step may have similar events about other nodes
+            nodes = tuple({turn.node for turn in trace.turns_at(self.step)})
+            return why_newest(trace, msgspec.structs.replace(pattern, of=nodes), self.run.nodes, self.step)
         return why_step(trace, self.step)
 
     def _why_violated(self) -> list[Claim]:

@@ -5,12 +5,17 @@ A turn is one node's handling of one input.
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from typing import Final
+
 from cluster.causes import rendering
 from cluster.causes.explainer import ProtocolSet
 from cluster.causes.observations import claim_of_external_event, input_and_effects, sent_claims, summarize
 from cluster.causes.trace import RunTrace
-from cluster.core.types import SECOND, Micros
+from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry.turns import RECORD, ExternalEvent, LostMessage, SentMessage, Turn
+
+_EVENTS_DESCRIBED_MAX: Final = 2  # of one turn
 
 
 def format_seconds(at_us: Micros) -> str:
@@ -46,13 +51,16 @@ def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:
     return rendering.effects_text(input_and_effects(protocols, turn).effects)
 
 
-def describe_turn(trace: RunTrace, turn: Turn) -> str:
-    """Describe the input, the effects and the protocol events of a turn."""
+def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()) -> str:
+    """Describe the input, the effects and the protocol events of a turn. `subjects` limits the events to these nodes."""
     protocols = trace.protocols
     if turn.input_kind == RECORD:
         return describe_input(protocols, turn)
     handled = input_and_effects(protocols, turn, turn.trigger if trace.message(turn.trigger) else 0)
-    return "; ".join([rendering.render(claim) for claim in (handled, *protocols.event_claims(turn))])
+    events = [claim for claim in protocols.event_claims(turn) if not subjects or claim.subject_node in subjects]
+    more = len(events) - _EVENTS_DESCRIBED_MAX
+    parts = [rendering.render(claim) for claim in (handled, *events[:_EVENTS_DESCRIBED_MAX])]
+    return "; ".join([*parts, rendering.counted(more, "more event")] if more > 0 else parts)
 
 
 def describe_sent_messages(protocols: ProtocolSet, turn: Turn) -> list[str]:

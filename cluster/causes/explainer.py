@@ -70,6 +70,7 @@ class EventType(msgspec.Struct, frozen=True):
         shorthands: Words that stand for the event with a value, as (word, value).
         read: Parses the words after the name instead of the default syntax. The given pattern has the event's name,
             and in `of` the node that preceded it.
+        check_trace: Raises `UsageError` if a trace cannot contain the event, such as one from an older release.
     """
 
     name: str
@@ -81,6 +82,7 @@ class EventType(msgspec.Struct, frozen=True):
     aliases: tuple[str, ...] = ()
     shorthands: tuple[tuple[str, str], ...] = ()
     read: Callable[[WordReader, Pattern], Pattern] | None = None
+    check_trace: Callable[[RunTrace], None] | None = None
 
 
 class Causes(msgspec.Struct, frozen=True):

@@ -122,7 +122,7 @@ def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
         is_input = pattern.what != BECOMES and event_types(trace.protocols)[pattern.what].is_input
         for turn in trace.turns_after(after):
             if _matches_turn(trace, turn, pattern):
-                yield _hit_of_turn(trace, turn, before=is_input)
+                yield _hit_of_turn(trace, turn, pattern, before=is_input)
 
 
 def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
@@ -145,7 +145,7 @@ def _hits_of_received(trace: RunTrace, pattern: Pattern, after: int) -> Iterator
     for turn in trace.turns_after(after):
         delivery = trace.message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
-            yield _hit_of_turn(trace, turn, before=True)
+            yield _hit_of_turn(trace, turn, pattern, before=True)
 
 
 def _hits_of_lost(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
@@ -194,9 +194,9 @@ def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     return matches is not None and matches(turn, pattern)
 
 
-def _hit_of_turn(trace: RunTrace, turn: Turn, *, before: bool) -> Hit:
+def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, before: bool) -> Hit:
     message_id = turn.trigger if trace.message(turn.trigger) else 0
-    return Hit(turn.step, turn.step - before, describe_turn(trace, turn), message_id)
+    return Hit(turn.step, turn.step - before, describe_turn(trace, turn, pattern.subjects), message_id)
 
 
 # ---- faults and processes --------------------------------------------------------------------------------------------

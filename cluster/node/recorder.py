@@ -23,8 +23,9 @@ from cluster.core.types import Micros, NodeId
 from cluster.net import wire
 from cluster.node.transport import Transport
 from cluster.telemetry.field_changes import FieldTracker, read_fields
+from cluster.telemetry.gossip_trace import GossipTracer
 from cluster.telemetry.turn_reports import SENT, LossReport, Note, encode_turn_reports, turn_note
-from cluster.telemetry.turns import Turn, input_kind
+from cluster.telemetry.turns import START, TraceReport, Turn, input_kind
 
 ReportSink = Callable[[bytes], None]
 
@@ -44,7 +45,9 @@ class StepRecorder:
         self._fields = read_fields(replica)
         self._field_tracker = FieldTracker()
         self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
-        self._add(turn_note(true_us(), now, first_step_kind, self._fields))
+        self._gossip_tracer = GossipTracer(replica, is_new_process=first_step_kind == START)
+        reports = self._gossip_tracer.reports(Tick(), (), now)
+        self._add(turn_note(true_us(), now, first_step_kind, self._fields, reports=reports))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
@@ -54,7 +57,8 @@ class StepRecorder:
         at_us = true_us()
         effects = self.replica.handle(input, now)
         fields = read_fields(self.replica)
-        if fields == self._fields:
+        # The periodic snapshot repeats unchanged fields too, so that a reader recovers from dropped reports.
+        if fields == self._fields and not self._gossip_tracer.is_snapshot_due(now):
             if not effects and type(input) is Tick:
                 return effects  # a tick that changed nothing
             fields = ()
@@ -64,7 +68,10 @@ class StepRecorder:
             (effect.to, effect.message) for effect in effects if type(effect) is SendPeer or type(effect) is SendGossip
         ]
         writes = [effect.token for effect in effects if type(effect) is Persist]
-        events = [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
+        events: list[TraceReport] = [
+            effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)
+        ]
+        events += self._gossip_tracer.reports(input, effects, now)
         self._add(turn_note(at_us, now, input, fields, sent, writes, events))
         if self.recent_steps is not None:
             self.recent_steps.append(self._build_step(input, tuple(events)))
@@ -75,7 +82,7 @@ class StepRecorder:
         self._field_tracker.changes(self._fields, 0)
         self.recent_steps = []
 
-    def _build_step(self, input: ReplicaInput, events: tuple[RaftEvent, ...]) -> Turn:
+    def _build_step(self, input: ReplicaInput, events: tuple[TraceReport, ...]) -> Turn:
         """Build the parts of a step that breakpoints match on. Its sequence numbers are all 0."""
         kind = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
         return Turn(

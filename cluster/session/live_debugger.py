@@ -261,11 +261,12 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         if self._held:
             first, *others = (hit.text for hit in self._held.values())
             return self._answer_with(f"{at}: {first}", *(f"  and {other}" for other in others))
-        found = [hit for pattern in patterns for hit in self.run.hits(pattern, start_step)]
+        found = [(hit, pattern) for pattern in patterns for hit in self.run.hits(pattern, start_step)]
         if not found:
             return self._answer_with(f"{at}: cluster frozen")
-        hit = min(found, key=lambda hit: hit.step)
+        hit, pattern = min(found, key=lambda match: match[0].step)
         self.step = hit.step
+        self._current_pattern = pattern
         return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
 
     async def _break(self, request: debug_commands.Break) -> Answer:

@@ -19,12 +19,14 @@ from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
 from cluster.telemetry.field_changes import FieldTracker, read_fields
+from cluster.telemetry.gossip_trace import GossipTracer, GossipTraceReport
 from cluster.telemetry.turns import (
     START,
     ExternalEvent,
     LostMessage,
     Record,
     SentMessage,
+    TraceReport,
     Turn,
     input_kind,
     message_kind,
@@ -38,7 +40,8 @@ if TYPE_CHECKING:
 class _RecordedNode:
     """The last recorded state of a node, and the ids of the inputs that are queued while it is paused."""
 
-    __slots__ = ("epoch", "fields", "queued")
+    __slots__ = ("epoch", "fields", "gossip_tracer", "queued")
+    gossip_tracer: GossipTracer  # of the current process
 
     def __init__(self) -> None:
         self.fields = FieldTracker()
@@ -68,6 +71,7 @@ class TurnRecorder:
         self._trigger = 0
         self._ahead_us: Micros = 0  # the node's clock minus simulation time
         self._effects: Sequence[Effect] = ()
+        self._gossip_reports: Sequence[GossipTraceReport] = ()
         self._sent: list[SentMessage] = []
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
@@ -91,9 +95,11 @@ class TurnRecorder:
             self._effects = ()
             sent = self._sent
             self._sent = []
-            reports: tuple[RaftEvent, ...] = tuple(
+            reports: tuple[TraceReport, ...] = tuple(
                 [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
             )
+            reports += tuple(self._gossip_reports)
+            self._gossip_reports = ()
             writes = tuple([effect.token for effect in effects if type(effect) is Persist])
             changed = self._nodes[host.node].fields.changes(read_fields(replica), self._ahead_us)
             self._on_record(
@@ -131,10 +137,15 @@ class TurnRecorder:
         if recorded_node.epoch != host.epoch:
             recorded_node.epoch = host.epoch
             self._input_kind = START
+            assert host.replica is not None, "a node that handles an input is running"
+            recorded_node.gossip_tracer = GossipTracer(host.replica, is_new_process=True)
 
     def set_effects(self, effects: Sequence[Effect]) -> None:
         """Record the effects of the current input."""
+        assert self._host is not None, "`begin_turn` came first"
         self._effects = effects
+        tracer = self._nodes[self._host.node].gossip_tracer
+        self._gossip_reports = tracer.reports(self._input, effects, self._now + self._ahead_us)
 
     def keep_unread_message(self, host: Host) -> None:
         """Note that the arriving input is queued until `host` resumes."""

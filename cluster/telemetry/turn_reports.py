@@ -10,7 +10,7 @@ Encoded reports are untrusted: invalid input raises only `ProtocolError`.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 import msgspec
 
@@ -19,10 +19,11 @@ from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft import ready
 from cluster.core.raft.messages import RaftMessage
-from cluster.core.raft.ready import Froze, Persisted, RaftEvent, Tick
+from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import Micros, NodeId
+from cluster.telemetry.gossip_trace import GossipTraceReport, is_plausible
 from cluster.telemetry.legacy import upgrade_report
-from cluster.telemetry.turns import FIELDS, RECORD, START, Value
+from cluster.telemetry.turns import FIELDS, RECORD, START, TraceReport, Value
 
 
 class TurnReport(msgspec.Struct, frozen=True, gc=False):
@@ -41,7 +42,7 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
     fields: tuple[Value, ...]
     sent: tuple[tuple[NodeId, RaftMessage | GossipMessage], ...]
     writes: tuple[int, ...]
-    reports: tuple[RaftEvent, ...]
+    reports: tuple[TraceReport, ...]
 
 
 class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False):
@@ -67,6 +68,8 @@ class _Packed(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
     sent: tuple[tuple[NodeId, RaftMessage | GossipMessage], ...]
     writes: tuple[int, ...]
     reports: tuple[tuple[str, msgspec.Raw], ...]
+    # A separate field, which older releases ignore. They would reject unknown types in `reports`.
+    gossip_reports: tuple[tuple[str, msgspec.Raw], ...] = ()
 
 
 Note = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_Packed`
@@ -90,6 +93,9 @@ _REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
         ready.MembershipChanged,
     )
 }
+_GOSSIP_REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
+    kind.__name__: msgspec.msgpack.Decoder(kind) for kind in get_args(GossipTraceReport)
+}
 
 
 def turn_note(
@@ -99,11 +105,16 @@ def turn_note(
     fields: tuple[Value, ...],
     sent: Sequence[tuple[NodeId, RaftMessage | GossipMessage]] = (),
     writes: Sequence[int] = (),
-    reports: Sequence[RaftEvent] = (),
+    reports: Sequence[TraceReport] = (),
 ) -> Note:
     """Capture a turn cheaply, for later encoding by `encode_turn_reports`."""
     kind = input if isinstance(input, str) else type(input).__name__
-    return ("t", at_us, now, kind, input, fields, sent, writes, [(type(report).__name__, report) for report in reports])
+    if not reports:
+        return ("t", at_us, now, kind, input, fields, sent, writes, ())
+    named = [(type(report).__name__, report) for report in reports]
+    raft_reports = [report for report in named if report[0] not in _GOSSIP_REPORTS]
+    gossip_reports = [report for report in named if report[0] in _GOSSIP_REPORTS]
+    return ("t", at_us, now, kind, input, fields, sent, writes, raft_reports, gossip_reports)
 
 
 def encode_turn_reports(notes: Sequence[Note | LossReport]) -> bytes:
@@ -123,4 +134,8 @@ def _decode_turn(packed: _Packed) -> TurnReport:
         raise ProtocolError(f"malformed step report: {len(packed.fields)} fields")
     step_input = packed.kind if packed.kind in (START, RECORD) else _INPUTS[packed.kind].decode(packed.input)
     reports = tuple([upgrade_report(_REPORTS[kind].decode(raw)) for kind, raw in packed.reports])
+    gossip_reports = [_GOSSIP_REPORTS[kind].decode(raw) for kind, raw in packed.gossip_reports]
+    if not all(map(is_plausible, gossip_reports)):
+        raise ProtocolError("malformed step report: invalid gossip or failure detector state")
+    reports += tuple(gossip_reports)
     return TurnReport(packed.at_us, packed.now, step_input, packed.fields, packed.sent, packed.writes, reports)

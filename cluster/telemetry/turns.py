@@ -29,9 +29,10 @@ from cluster.core.raft.messages import (
 from cluster.core.raft.ready import Froze, Persisted, RaftEvent, RoleChanged, Tick, Truncated
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.gossip_trace import GossipTraceReport
 
 Value = int | str | None
-TraceReport = RaftEvent
+TraceReport = RaftEvent | GossipTraceReport
 
 # The node fields whose changes a turn records. Times are true times, without the node's clock skew.
 # `durable_index`: the last persisted entry. `election_due_us`: the election timer's deadline. `leader_heard_us`: the
@@ -175,7 +176,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
         input_kind: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
         trigger: The number of the input.
         writes: The tokens of the disk writes that it issued. `Persisted` returns the last completed one.
-        reports: The Raft events that it emitted.
+        reports: The protocol events that it emitted, and the changes to its gossip and failure detector state.
     """
 
     step: int

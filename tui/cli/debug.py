@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from cluster.commands.tuning import TuningChange
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
@@ -21,7 +22,7 @@ from tui.cli.debug_live import run_live_commands
 from tui.cli.debug_screen import has_screen, show_debugger, show_live_debugger
 from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
-from tui.option_types import Duration
+from tui.option_types import Duration, set_option
 
 if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger
@@ -35,11 +36,14 @@ COMMANDS_HELP = """\
   step [N], back [N]     Go forward or back N steps
   continue [5s]          Run for a duration, or to a breakpoint or the end
   why [SUBJECT]          Explain this step, 877, m906, violation or a PATTERN
+  why n3 suspected       Explain a suspicion, or why there is none; add
+                         'by n1' to choose the observer
+  why rumor [at n7]      Show how a rumor spread, and what delayed it
   find PATTERN           List the matches after this step
-  show [NODES] [PART]    Show node state; PART is log, progress or store
+  show [NODES] [PART]    Show node state: log, progress, store, phi or gossip
   drop [m906]            Drop a message in a new branch
   delay [m906] 80ms      Delay a message in a new branch
-  crash n3 for 1s        Inject any fault, or put a key, in a new branch
+  crash n3 for 1s        Run a fault, put, rumor or tune in a new branch
   branches, branch b     List the branches, or switch to one
   undo                   Return to the parent branch
   compare [a]            Compare this branch with another
@@ -53,6 +57,7 @@ PATTERNS_HELP = """\
 A PATTERN matches a message or an event:
   RequestVote from n4 to n1, Heartbeat lost, AppendEntries with term > 1
   role leader of n4, term 2, vote, rejected, commit 21 of n1, truncate,
+  n3 suspected by n1, n3 cleared, rumor at n7,
   timer, disk, request, get k0, start, crash, pause, fault, partition"""
 EPILOG = f"""\b
 Examples:
@@ -61,6 +66,7 @@ Examples:
   faultline debug lab.flt           Open a recording made with --messages
   faultline debug 4 --calm --do 'to role leader' --do why
   faultline debug 4 --calm --do 'to VoteResponse' --do drop --do compare
+  faultline debug 4 --calm --script pause.txt --do 'why n3 suspected'
   faultline debug repro-17.json --do 'why violation' --do blame
   faultline debug --live --do 'crash leader' --do 'to RequestVote'
 
@@ -101,6 +107,8 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
+@set_option
+@click.option("--gossip", "gossip_checks", is_flag=True, help="Check the gossip invariants, as `sim --gossip` does.")
 @click.option("--clients", default=0, help="Number of clients.  [default: sampled from the seed]")
 @click.option("--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks.")
 @click.option(
@@ -127,6 +135,8 @@ def command(
     steps: int,
     faults: str | None,
     mistakes: tuple[str, ...],
+    tuning: tuple[TuningChange, ...],
+    gossip_checks: bool,
     clients: int,
     calm: bool,
     script: str,
@@ -139,11 +149,16 @@ def command(
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     """
     if live:
-        _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes"))
+        _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes", "tuning"))
         if not asked and not as_json and has_screen():
-            return show_live_debugger(_build_lab_spec(what, nodes, mistakes), _write, for_us)
+            return show_live_debugger(_build_lab_spec(what, nodes, mistakes, tuning), _write, for_us)
         return run_live_commands(
-            _build_lab_spec(what, nodes, mistakes), for_us, _require_commands(asked), HELP, _write, as_json=as_json
+            _build_lab_spec(what, nodes, mistakes, tuning),
+            for_us,
+            _require_commands(asked),
+            HELP,
+            _write,
+            as_json=as_json,
         )
     if not what:
         raise UsageError("nothing to debug: give a seed such as 4, a repro, a recording, or --live for a real cluster")
@@ -165,6 +180,8 @@ def command(
             steps=steps,
             faults=parse_fault_kinds(faults or default_faults),
             mistakes=mistakes,
+            tuning=tuning,
+            gossip_checks=gossip_checks,
             clients=clients,
             calm=calm,
             schedule=_read_schedule(script) if script else None,
@@ -191,7 +208,7 @@ def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
     return commands
 
 
-def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...]) -> LabSpec:
+def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[TuningChange, ...]) -> LabSpec:
     """Build the spec that `faultline live` would use, with step reporting enabled from the start."""
     from cluster.supervisor.profiles import check_spec
 
@@ -199,7 +216,7 @@ def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...]) -> LabSpec:
         raise UsageError(
             f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
         )
-    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, mistakes=bugs, turns=True)
+    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, mistakes=bugs, tuning=tuning, turns=True)
     check_spec(spec)
     return spec
 

@@ -1,10 +1,81 @@
-"""Connects the gossip explanations to the debugger."""
+"""Connects the gossip explanations to the debugger: `why rumor`, `show n1 gossip` and the gossip invariants."""
 
 from __future__ import annotations
 
-from cluster.causes.explainer import Explainer, MessageKind, Traffic
-from cluster.telemetry.turns import GOSSIP
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from cluster.causes.claims import Claim
+from cluster.causes.explainer import Causes, EventType, Explainer, Listing, MessageKind, Traffic, ViolationSubject
+from cluster.causes.gossip.rendering import endpoint_text
+from cluster.causes.gossip.rumours import matching_rumours, rumour_claims, why_infected, why_rumour
+from cluster.causes.gossip.state import check_gossip_is_traced, endpoint_view, endpoints_at, unavailable_state
+from cluster.causes.gossip.violations import why_gossip_violation
+from cluster.causes.pattern_parser import WordReader, read_targets
+from cluster.causes.patterns import Pattern
+from cluster.causes.questions import resolve_targets
+from cluster.causes.trace import RunTrace
+from cluster.core.types import NodeId, sorted_by_number
+from cluster.telemetry.gossip_invariants import GOSSIP_INVARIANTS
+from cluster.telemetry.gossip_trace import GossipUpdate
+from cluster.telemetry.turns import GOSSIP, TraceReport, Turn
+
+
+def _read_rumour(line: WordReader, pattern: Pattern) -> Pattern:
+    """Parse the rest of `rumor [TEXT] [at NODES]`."""
+    words = []
+    while line.next not in ("", "at", "of"):
+        words.append(line.take("").text)
+    nodes = read_targets(line) if line.skip("at", "of") else pattern.of
+    return replace(pattern, value=" ".join(words), of=nodes)
 
 
 class GossipExplainer(Explainer):
+    """Explains how rumors and keys spread."""
+
     message_kinds = (MessageKind(GOSSIP, Traffic.BACKGROUND),)
+    events = (
+        EventType(
+            "rumor",
+            "a node starts or learns a rumor",
+            lambda turn, pattern: bool(matching_rumours(turn, pattern.value)),
+            aliases=("rumour",),
+            read=_read_rumour,
+            check_trace=check_gossip_is_traced,
+        ),
+    )
+    parts = ("gossip",)
+    invariants = GOSSIP_INVARIANTS
+
+    def event_claims(self, turn: Turn) -> Sequence[Claim]:
+        return rumour_claims(turn)
+
+    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        rumours = matching_rumours(turn, "")
+        return Causes(why_infected(trace, turn, rumours[-1])) if rumours else None
+
+    def explain_pattern(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
+    ) -> list[Claim] | None:
+        if pattern.what != "rumor":
+            return None
+        return why_rumour(trace, pattern.value, resolve_targets(trace, pattern.of, nodes, step), nodes, step)
+
+    def explain_violation(
+        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+    ) -> list[Claim] | None:
+        return why_gossip_violation(trace, violation)
+
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+        check_gossip_is_traced(trace)
+        endpoints = endpoints_at(trace, node, step)
+        if not endpoints or trace.process_state(node, step) == "down":
+            return unavailable_state(trace, node, step)
+        views = [endpoint_view(step, node, endpoints[subject]) for subject in sorted_by_number(endpoints)]
+        width = max(map(len, endpoints))
+        return Listing([f"{view.subject:<{width}}  {endpoint_text(view)}" for view in views], views)
+
+    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        endpoints = endpoints_at(trace, node, step)
+        return [GossipUpdate((), tuple(endpoints.values()), True)] if endpoints else []

@@ -205,7 +205,7 @@ class TraceMerger:
         )
         fields = self._fields.setdefault(node, FieldTracker())
         changed = fields.changes(report.fields, report.now - now) if report.fields else ()
-        reports = self._configuration_report(node, report) if kind == RECORD else report.reports
+        reports = (*self._configuration_report(node, report), *report.reports) if kind == RECORD else report.reports
         self._add_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.writes, reports))
         for receiver in sorted({outgoing.receiver for outgoing in sent}):
             if self._processes.get(receiver) == "down":

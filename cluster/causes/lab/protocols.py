@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from cluster.causes.detector.explainer import DetectorExplainer
 from cluster.causes.explainer import ProtocolSet
 from cluster.causes.gossip.explainer import GossipExplainer
 from cluster.causes.raft.explainer import RaftExplainer
 
-PROTOCOLS: Final = ProtocolSet(RaftExplainer(), GossipExplainer())
+PROTOCOLS: Final = ProtocolSet(RaftExplainer(), DetectorExplainer(), GossipExplainer())

@@ -57,7 +57,7 @@ class RingRun:
 
     name = "a"
     nodes = ("n1", "n2", "n3")
-    steps_available = 5
+    steps_available = 4
     violation = None
 
     def __init__(self):
@@ -66,7 +66,7 @@ class RingRun:
         self.pass_token(2, "n2", "Token", FromPeer("n1", Token(1)), "n3")
         self.trace.add(ExternalEvent(3, FaultBegan(3_000, 1, "isolate", "isolate n1", "", ("n1",), 0, "test")))
         self.pass_token(4, "n3", "Token", FromPeer("n2", Token(1)), "n1", trigger=12)
-        self.trace.add(LostMessage(14, 5, 5_000, "receiver", "cut", 1))
+        self.trace.add(LostMessage(14, 4, 4_000, "sender", "cut", 1))
 
     def pass_token(self, step, node, kind, input, receiver, trigger=None):
         sent = SentMessage(10 + step, step, step * 1_000, node, receiver, "Token", Token(1))
@@ -97,7 +97,7 @@ def debugger():
 def test_lost_message_is_traced_through_the_protocols_claims_to_a_timer(debugger):
     reasons = debugger.answer("why Token lost").reasons
     assert [(reason.step, type(reason.claim)) for reason in reasons] == [
-        (5, claims.MessageLost),
+        (4, claims.MessageLost),
         (3, claims.FaultStarted),
         (4, claims.MessagesSent),
         (4, claims.Handled),

@@ -104,9 +104,7 @@ def test_direct_cause_of_a_vote_is_its_request():
     for won in election_wins(trace):
         steps = [won]
         while (back := direct_cause(trace, steps[-1])) is not None:
-            steps.append(
-                next(turn for turn in trace.turns_at(back.step) if claims.message_of(back) in (0, turn.trigger))
-            )
+            steps.append(next(turn for turn in trace.turns_at(back.step) if back.selected_message in (0, turn.trigger)))
         candidate = won.node
         assert [(turn.node, turn.input_kind) for turn in steps[:3]] == [
             (candidate, VOTE_RESPONSE),

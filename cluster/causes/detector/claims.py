@@ -1,0 +1,94 @@
+"""The claims about the failure detector. Each is one checkable line of a `why` answer.
+
+`node` is the observer, and `subject` the node that it monitors. Durations are measured on the observer's clock.
+"""
+
+from __future__ import annotations
+
+from cluster.causes.claims import Claim
+from cluster.core.types import Micros, NodeId
+
+
+class _PairClaim(Claim, frozen=True):
+    node: NodeId
+    subject: NodeId
+
+    @property
+    def subject_node(self) -> NodeId:
+        return self.subject
+
+
+class SuspicionStarted(_PairClaim, frozen=True):
+    """`node` began to suspect `subject`, after `silence_us` without a heartbeat."""
+
+    silence_us: Micros
+
+
+class SuspicionEnded(_PairClaim, frozen=True):
+    """A heartbeat ended the suspicion, and a silence of `silence_us`."""
+
+    silence_us: Micros
+
+
+class PhiReading(_PairClaim, frozen=True):
+    """The detector's assessment at the observer's last gossip message or timer up to this step.
+
+    Attributes:
+        detector: The deciding algorithm at that time.
+        phi: None before the first heartbeat.
+        silence_us: The silence that counts against the subject.
+        limit_us: The silence at which φ reaches `threshold`.
+        suspended_us: How much longer the observer suspects nobody, because it was paused itself.
+        grace_us: What remains of the startup grace period.
+    """
+
+    is_suspected: bool
+    detector: str
+    phi: float | None
+    threshold: float
+    silence_us: Micros
+    limit_us: Micros
+    suspended_us: Micros
+    grace_us: Micros
+
+
+class ArrivalStatistics(_PairClaim, frozen=True):
+    """The window of heartbeat intervals from which φ is computed.
+
+    Attributes:
+        samples: The intervals in the window, including its two initial estimates.
+        effective_std_us: The deviation that φ uses: `std_us`, or the configured minimum if that is larger.
+    """
+
+    samples: int
+    mean_us: Micros
+    std_us: Micros
+    effective_std_us: Micros
+    acceptable_pause_us: Micros
+
+
+class StaleHeartbeatCounted(_PairClaim, frozen=True):
+    """The detector counted a message from `sender` as a heartbeat, although the subject's heartbeat did not advance."""
+
+    sender: NodeId
+    message: int
+
+    @property
+    def selected_message(self) -> int:
+        return self.message
+
+
+class SuspectedBy(Claim, frozen=True):
+    """Which running nodes suspect `subject`. Those in `earlier` no longer do; for `unknown`, the trace cannot tell."""
+
+    subject: NodeId
+    observers: tuple[NodeId, ...]
+    earlier: tuple[NodeId, ...]
+    unknown: tuple[NodeId, ...]
+
+
+class Suspects(Claim, frozen=True):
+    """`node` suspects exactly these nodes."""
+
+    node: NodeId
+    subjects: tuple[NodeId, ...]

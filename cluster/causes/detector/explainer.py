@@ -1,0 +1,153 @@
+"""Connects the failure detector to the debugger: `why n3 suspected`, `show n1 phi` and the detector's invariants."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.claims import Claim
+from cluster.causes.detector.claims import Suspects
+from cluster.causes.detector.rendering import phi_table
+from cluster.causes.detector.state import detector_at, snapshot_claims
+from cluster.causes.detector.suspicions import (
+    suspected_by,
+    verdict_claims,
+    why_conviction,
+    why_reading,
+    why_recovery,
+    why_suspected,
+    why_verdict,
+)
+from cluster.causes.explainer import Causes, EventType, Explainer, Listing, ViolationSubject
+from cluster.causes.gossip.state import check_gossip_is_traced, reports_of, unavailable_state
+from cluster.causes.pattern_parser import WordReader, read_targets
+from cluster.causes.patterns import Pattern, find_hits, matching_turn
+from cluster.causes.questions import resolve_targets
+from cluster.causes.trace import RunTrace
+from cluster.commands.words import invalid_word
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.errors import UsageError
+from cluster.core.types import NodeId, is_node_id, sorted_by_number
+from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, SILENT_SUSPECTED
+from cluster.telemetry.gossip_trace import DetectorUpdate
+from cluster.telemetry.turns import TraceReport, Turn
+
+SUSPECTED: Final = "suspected"
+CLEARED: Final = "cleared"
+NEGATED: Final = "negated"  # the value of a `CLEARED` pattern that was written as `not suspected`
+
+
+def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
+    """Parse the rest of `n3 suspected [by NODES]` or `suspected [of] [n3] [by NODES]`."""
+    if pattern.what == CLEARED and line.skip(SUSPECTED):
+        pattern = replace(pattern, value=NEGATED)
+    subjects = pattern.of
+    if not subjects and (line.skip("of") or line.next not in ("", "by")):
+        word = line.take("a node such as n3")
+        subjects = tuple(word.key.split(","))
+        if not all(map(is_node_id, subjects)):
+            raise invalid_word(word, "a node such as n3")
+    observers = read_targets(line) if line.skip("by") else ()
+    if len(subjects) == 1 and observers == subjects:
+        raise UsageError(f"{subjects[0]} does not monitor itself: name another node after 'by'")
+    return replace(pattern, subjects=subjects, of=observers)
+
+
+def _changes_verdict(turn: Turn, pattern: Pattern) -> bool:
+    return any(
+        verdict.convicted == (pattern.what == SUSPECTED) and verdict.subject in (pattern.subjects or (verdict.subject,))
+        for verdict in reports_of(turn, VerdictChanged)
+    )
+
+
+class DetectorExplainer(Explainer):
+    """Explains why one node does or does not suspect another."""
+
+    events = (
+        EventType(
+            SUSPECTED,
+            "a node begins to suspect another",
+            _changes_verdict,
+            aliases=("suspicion", "suspect"),
+            read=_read_suspicion,
+            check_trace=check_gossip_is_traced,
+        ),
+        EventType(
+            CLEARED,
+            "a node stops suspecting another",
+            _changes_verdict,
+            aliases=("not",),
+            read=_read_suspicion,
+            check_trace=check_gossip_is_traced,
+        ),
+    )
+    parts = ("phi",)
+    invariants = DETECTOR_INVARIANTS
+
+    def event_claims(self, turn: Turn) -> Sequence[Claim]:
+        return verdict_claims(turn)
+
+    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        verdicts = reports_of(turn, VerdictChanged)
+        if not verdicts:
+            return None
+        explain = why_conviction if verdicts[0].convicted else why_recovery
+        return Causes(explain(trace, turn, verdicts[0].subject))
+
+    def explain_pattern(
+        self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
+    ) -> list[Claim] | None:
+        negated = pattern.value == NEGATED
+        if pattern.what not in (SUSPECTED, CLEARED) or not pattern.subjects:
+            return None
+        if pattern.what == CLEARED and not negated:
+            return _why_newest_recovery(trace, pattern, step)
+        answer: list[Claim] = []
+        for subject in pattern.subjects:
+            if not pattern.of:
+                answer += why_suspected(trace, subject, nodes, step, negated=negated)
+            for observer in resolve_targets(trace, pattern.of, nodes, step):
+                answer += () if observer == subject else why_verdict(trace, observer, subject, step, negated=negated)
+        return answer
+
+    def explain_violation(
+        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+    ) -> list[Claim] | None:
+        if len(violation.detail.nodes) != 2:
+            return None
+        observer, subject = violation.detail.nodes
+        explain = why_reading if violation.invariant == SILENT_SUSPECTED else why_verdict
+        return list(dict.fromkeys(explain(trace, observer, subject, violation.step)))
+
+    def diagnose_node(self, trace: RunTrace, node: NodeId, nodes: Sequence[NodeId], step: int) -> Sequence[Claim]:
+        summary = suspected_by(trace, node, nodes, step)
+        view = detector_at(trace, node, step)
+        subjects = () if view is None else tuple(sorted_by_number(filter(view.suspects, view.subjects)))
+        findings: list[Claim] = [summary] if summary.observers or summary.earlier else []
+        return [*findings, Suspects(step, node, subjects)] if subjects else findings
+
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+        check_gossip_is_traced(trace)
+        view = detector_at(trace, node, step)
+        if view is None:
+            return unavailable_state(trace, node, step)
+        if not view.subjects:
+            return Listing([f"{node} monitors no other node"])
+        rows = [snapshot_claims(view.step, node, view.subjects[subject]) for subject in sorted_by_number(view.subjects)]
+        return Listing(phi_table(rows), [claim for row in rows for claim in row])
+
+    def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
+        view = detector_at(trace, node, step)
+        return [] if view is None else [DetectorUpdate(view.now_us, (), tuple(view.subjects.values()), True)]
+
+
+def _why_newest_recovery(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
+    """Explain the newest end of a suspicion that matches `pattern`. Its turn may end other suspicions too."""
+    hits = [hit for hit in find_hits(trace, pattern, 0) if hit.step <= step]
+    turn = matching_turn(trace, pattern, hits[-1]) if hits else None
+    if turn is None:
+        return []
+    ended = [verdict.subject for verdict in reports_of(turn, VerdictChanged) if not verdict.convicted]
+    return why_recovery(trace, turn, next(subject for subject in ended if subject in pattern.subjects))

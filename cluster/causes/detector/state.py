@@ -1,0 +1,83 @@
+"""Reconstructs a node's failure detector at a step from the updates in its turns (one per handled input)."""
+
+from __future__ import annotations
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.causes.detector.claims import ArrivalStatistics, PhiReading
+from cluster.causes.gossip.state import updates_since_snapshot
+from cluster.causes.trace import RunTrace
+from cluster.core.detect.events import SubjectSnapshot
+from cluster.core.detect.phi import DETECTORS, phi_tenths
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.gossip_trace import DetectorUpdate
+
+
+class DetectorView(msgspec.Struct, frozen=True):
+    """A node's detector after `step`, the last step that involved it, at time `now_us` on the node's clock."""
+
+    node: NodeId
+    step: int
+    now_us: Micros
+    subjects: dict[NodeId, SubjectSnapshot]
+
+    def suspects(self, subject: NodeId) -> bool:
+        return subject in self.subjects and is_convicted(self.subjects[subject])
+
+
+def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None:
+    """Return the detector of `node` after `step`, or None if its process is down or the trace does not show it."""
+    updates = updates_since_snapshot(trace, node, step, DetectorUpdate)
+    if not updates or trace.process_state(node, step) == "down":
+        return None
+    last_turn, last = updates[-1]
+    newest = {snapshot.subject: (snapshot, update.now_us) for _, update in updates for snapshot in update.subjects}
+    subjects = {subject: _aged(snapshot, last.now_us - at_us) for subject, (snapshot, at_us) in newest.items()}
+    return DetectorView(node, last_turn.step, last.now_us, subjects)
+
+
+def is_convicted(snapshot: SubjectSnapshot) -> bool:
+    """Check whether the deciding algorithm suspects the subject."""
+    return snapshot.convicted[DETECTORS.index(snapshot.decider)]
+
+
+def _aged(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectSnapshot:
+    """Return a snapshot as it is after a period without a heartbeat, a verdict or a change of settings."""
+    silence_us = snapshot.silence_us - snapshot.grace_us + elapsed_us  # negative during the grace period
+    phi = phi_tenths(
+        snapshot.decider,
+        snapshot.threshold,
+        silence_us,
+        snapshot.mean_us,
+        max(1, snapshot.effective_std_us),
+        snapshot.acceptable_pause_us,
+        snapshot.silence_limits_us[DETECTORS.index("timeout")],
+    )
+    return replace(
+        snapshot,
+        heartbeat_age_us=-1 if snapshot.heartbeat_age_us < 0 else snapshot.heartbeat_age_us + elapsed_us,
+        silence_us=max(0, silence_us),
+        phi_tenths=-1 if snapshot.phi_tenths < 0 else phi,
+        suspended_us=max(0, snapshot.suspended_us - elapsed_us),
+        grace_us=max(0, -silence_us),
+    )
+
+
+def snapshot_claims(step: int, node: NodeId, snapshot: SubjectSnapshot) -> tuple[PhiReading, ArrivalStatistics]:
+    """Describe what the detector of `node` knows about one subject."""
+    reading = PhiReading(
+        step,
+        node,
+        snapshot.subject,
+        is_suspected=is_convicted(snapshot),
+        detector=snapshot.decider,
+        phi=None if snapshot.phi_tenths < 0 else snapshot.phi_tenths / 10,
+        threshold=snapshot.threshold,
+        silence_us=snapshot.silence_us,
+        limit_us=snapshot.silence_limits_us[DETECTORS.index(snapshot.decider)],
+        suspended_us=snapshot.suspended_us,
+        grace_us=snapshot.grace_us,
+    )
+    window = (snapshot.samples, snapshot.mean_us, snapshot.std_us, snapshot.effective_std_us)
+    return reading, ArrivalStatistics(step, node, snapshot.subject, *window, snapshot.acceptable_pause_us)

@@ -1,0 +1,222 @@
+"""Answers `why n3 suspected`: why an observer suspects a node, why it did earlier, or why it does not yet.
+
+The subject is the monitored node, and a turn is one node's handling of one input. Every figure comes from the
+detector's recorded state at the step that is explained, so later changes of the settings do not affect it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from cluster.causes.claims import Claim
+from cluster.causes.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
+from cluster.causes.detector.state import detector_at, snapshot_claims
+from cluster.causes.gossip.claims import HeartbeatProduced
+from cluster.causes.gossip.heartbeats import heartbeat_in, process_state, relay_path, why_no_newer_heartbeat
+from cluster.causes.gossip.state import back_from, reports_of, settings_applied, traced_message
+from cluster.causes.observations import claim_of_turn
+from cluster.causes.silence import active_faults, faults_on, gap_claims
+from cluster.causes.trace import RunTrace
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.raft.ready import Froze
+from cluster.core.types import NodeId
+from cluster.telemetry.gossip_trace import DetectorUpdate
+from cluster.telemetry.turns import RECORD, START, Turn
+
+
+class _Suspicion(msgspec.Struct, frozen=True):
+    """An observer's newest suspicion of a subject. `ended` is None if the trace shows no heartbeat that ended it."""
+
+    started: Turn
+    ended: Turn | None = None
+
+
+def verdict_claims(turn: Turn, subject: NodeId = "") -> list[Claim]:
+    """List the suspicions that a turn started or ended, only those of `subject` unless it is empty."""
+    return [
+        (SuspicionStarted if verdict.convicted else SuspicionEnded)(
+            turn.step, turn.node, verdict.subject, verdict.silence_us
+        )
+        for verdict in reports_of(turn, VerdictChanged)
+        if subject in ("", verdict.subject)
+    ]
+
+
+def _newest_suspicions(trace: RunTrace, subject: NodeId, step: int) -> dict[NodeId, _Suspicion]:
+    """Return each observer's newest traced suspicion of `subject` up to `step`."""
+    found: dict[NodeId, _Suspicion] = {}
+    for turn in trace.turns:
+        if turn.step > step:
+            break
+        for verdict in reports_of(turn, VerdictChanged) if turn.reports else ():
+            if verdict.subject != subject:
+                continue
+            if verdict.convicted:
+                found[turn.node] = _Suspicion(turn)
+            elif turn.node in found and trace.gap(turn.node, found[turn.node].started.step, turn.step) is None:
+                found[turn.node] = _Suspicion(found[turn.node].started, turn)
+    return found
+
+
+def suspected_by(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int) -> SuspectedBy:
+    """Say which nodes suspect `subject` after `step`, and which did earlier."""
+    views = {node: detector_at(trace, node, step) for node in nodes if node != subject}
+    observers = [node for node, view in views.items() if view is not None and view.suspects(subject)]
+    running = [node for node in views if trace.process_state(node, step) != "down"]
+    unknown = [node for node in running if views[node] is None and trace.gap(node, 0, step) is not None]
+    suspicions = _newest_suspicions(trace, subject, step)
+    earlier = [node for node in views if node in suspicions and node not in (*observers, *unknown)]
+    return SuspectedBy(step, subject, tuple(observers), tuple(earlier), tuple(unknown))
+
+
+def why_suspected(
+    trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
+) -> list[Claim]:
+    """Say who suspects `subject`, and explain the verdict of one observer. With `negated`, pick one that does not.
+
+    The observer is the first that suspected the subject in its newest outage, or else the one that is closest to it.
+    """
+    summary = suspected_by(trace, subject, nodes, step)
+    suspicions = _newest_suspicions(trace, subject, step)
+    if summary.observers and not negated:
+        observer = min(
+            summary.observers, key=lambda node: suspicions[node].started.step if node in suspicions else step
+        )
+    elif summary.earlier and not negated and not _is_in_trouble(trace, subject, step):
+        observer = _first_of_newest_outage([suspicions[node] for node in summary.earlier])
+        return [summary, *_why_past_suspicion(trace, suspicions[observer], subject, step)]
+    else:
+        others = [node for node in nodes if node != subject and node not in summary.observers]
+        observer = max(others or summary.observers, key=lambda node: _urgency(trace, node, subject, step), default="")
+    return [summary, *(why_verdict(trace, observer, subject, step, negated=negated) if observer else ())]
+
+
+def _is_in_trouble(trace: RunTrace, subject: NodeId, step: int) -> bool:
+    """Check whether the subject is stopped or isolated, so that the question is why it is not suspected yet."""
+    is_cut_off = any(fault.kind in ("cut", "isolate") for _, fault in faults_on(trace, (subject,), step, step))
+    return is_cut_off or process_state(trace, subject, step) != "up"
+
+
+def _first_of_newest_outage(suspicions: Sequence[_Suspicion]) -> NodeId:
+    """Return the observer whose suspicion began first, among those that lasted until the newest one began."""
+    newest = max([suspicion.started.step for suspicion in suspicions])
+    concurrent = [each.started for each in suspicions if (each.ended or each.started).step >= newest]
+    return min(concurrent, key=lambda turn: turn.step).node
+
+
+def _urgency(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> float:
+    """Return the fraction of its silence limit that `observer` has counted, or -1 if that is unknown."""
+    view = detector_at(trace, observer, step)
+    if view is None or subject not in view.subjects:
+        return -1
+    reading, _ = snapshot_claims(step, observer, view.subjects[subject])
+    return reading.silence_us / max(1, reading.limit_us)
+
+
+def why_verdict(trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *, negated: bool = False) -> list[Claim]:
+    """Explain whether `observer` suspects `subject` after `step`. Unless `negated`, explain an ended suspicion too."""
+    view = detector_at(trace, observer, step)
+    suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
+    if view is None or subject not in view.subjects:
+        past = [] if suspicion is None else _why_past_suspicion(trace, suspicion, subject, step)
+        return [*_why_no_verdict(trace, observer, step), *past]
+    reading, _ = snapshot_claims(view.step, observer, view.subjects[subject])
+    if suspicion is not None and reading.is_suspected and suspicion.ended is None:
+        hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
+        return [*why_conviction(trace, suspicion.started, subject), *hidden]
+    if suspicion is not None and not reading.is_suspected and not _is_in_trouble(trace, subject, step):
+        return [reading, *_why_past_suspicion(trace, suspicion, subject, step)]
+    return why_reading(trace, observer, subject, step)
+
+
+def why_reading(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> list[Claim]:
+    """Explain the current φ of `subject` at `observer`, regardless of earlier verdicts."""
+    view = detector_at(trace, observer, step)
+    if view is None or subject not in view.subjects:
+        return _why_no_verdict(trace, observer, step)
+    last_turn = next(trace.turns_back_from(observer, view.step))
+    return [
+        *snapshot_claims(view.step, observer, view.subjects[subject]),
+        *_why_silent(trace, last_turn, subject, step),
+        *gap_claims(trace, (observer,), 0, step),  # a gap may hide a suspicion
+    ]
+
+
+def _why_no_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]:
+    """Explain why an observer has no known verdict: its process is down, or its trace is incomplete."""
+    if trace.process_state(observer, step) != "down":
+        return gap_claims(trace, (observer,), 0, step)
+    last_turn = next(trace.turns_back_from(observer, step), None)
+    faults = {fault.id for _, fault in faults_on(trace, (observer,), step, step)}
+    return list(active_faults(trace, (observer,), 0 if last_turn is None else last_turn.step, step, faults))
+
+
+def _why_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: NodeId, step: int) -> list[Claim]:
+    started = suspicion.started
+    if suspicion.ended is not None:
+        return [*verdict_claims(suspicion.ended, subject), *why_conviction(trace, started, subject)]
+    # The observer's process ended first, or a gap hides the heartbeat.
+    later = [turn for turn in trace.turns_of(started.node, step) if turn.step > started.step]
+    restarts = [claim_of_turn(trace, turn) for turn in later if turn.input_kind == START]
+    hidden = gap_claims(trace, (started.node,), started.step, step)
+    return [*restarts[:1], *why_conviction(trace, started, subject), *hidden]
+
+
+def why_conviction(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
+    """Explain the suspicion of `subject` that began in `turn`."""
+    snapshots = [each for update in reports_of(turn, DetectorUpdate) for each in update.subjects]
+    figures = [
+        claim for each in snapshots if each.subject == subject for claim in snapshot_claims(turn.step, turn.node, each)
+    ]
+    return [*verdict_claims(turn, subject), *figures, *_why_silent(trace, turn, subject, turn.step)]
+
+
+def why_recovery(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:
+    """Explain the end of a suspicion in `turn`: the heartbeat that ended it, then why it began."""
+    suspicion = _newest_suspicions(trace, subject, turn.step).get(turn.node)
+    has_start = suspicion is not None and suspicion.ended is turn
+    return [
+        *verdict_claims(turn, subject),
+        *_heartbeat_origin(trace, turn, subject),
+        *(
+            why_conviction(trace, suspicion.started, subject)
+            if suspicion and has_start
+            else gap_claims(trace, (turn.node,), 0, turn.step)
+        ),
+    ]
+
+
+def _why_silent(trace: RunTrace, turn: Turn, subject: NodeId, until: int) -> list[Claim]:
+    """List the last heartbeat that a node had counted by `turn`, its relay path, and why no newer one arrived."""
+    observer = turn.node
+    pauses: list[Claim] = []
+    for arrival in back_from(trace, turn):
+        if isinstance(arrival.input, Froze):
+            pauses.append(claim_of_turn(trace, arrival))
+        if _counts_heartbeat(arrival, subject):
+            break
+    origin = _heartbeat_origin(trace, arrival, subject) if _counts_heartbeat(arrival, subject) else []
+    hidden = gap_claims(trace, (observer,), arrival.step - (arrival.input_kind == RECORD), until)
+    since = min([arrival.step, *(claim.step for claim in origin if isinstance(claim, HeartbeatProduced))])
+    return [
+        *settings_applied(back_from(trace, turn)),
+        *pauses[:1],
+        *origin,
+        *hidden,
+        *why_no_newer_heartbeat(trace, observer, subject, since, until),
+    ]
+
+
+def _counts_heartbeat(turn: Turn, subject: NodeId) -> bool:
+    return any(subject in update.arrivals for update in reports_of(turn, DetectorUpdate))
+
+
+def _heartbeat_origin(trace: RunTrace, arrival: Turn, subject: NodeId) -> list[Claim]:
+    """List the relay path of the heartbeat that a turn counted. If it was stale, follow the last real one."""
+    if heartbeat_in(arrival, subject) is not None:
+        return list(relay_path(trace, arrival, subject))
+    stale = StaleHeartbeatCounted(arrival.step, arrival.node, subject, arrival.sender, traced_message(trace, arrival))
+    real = next((turn for turn in back_from(trace, arrival) if heartbeat_in(turn, subject) is not None), None)
+    return [stale, *(() if real is None else relay_path(trace, real, subject))]

@@ -1,0 +1,177 @@
+"""The claims about gossip: heartbeats, keys and rumors. Each is one checkable line of a `why` answer.
+
+`node` is the node whose state a claim describes, and `subject` the node that this state is about. A `message` of 0
+means that the sending was not traced.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from cluster.causes.claims import Claim, Losses
+from cluster.core.types import Micros, NodeId
+
+
+class SettingsApplied(Claim, frozen=True):
+    """`node` switched to these gossip and failure detector settings while it was running."""
+
+    node: NodeId
+    detector: str
+    threshold: float
+    acceptable_pause_us: Micros
+    timeout_us: Micros
+    fanout: int
+    interval_us: Micros
+
+
+class GossipLost(Claim, frozen=True):
+    """Gossip messages between `node` and `peers`, in either direction, were lost, the first at this step."""
+
+    node: NodeId
+    peers: tuple[NodeId, ...]
+    losses: Losses
+
+    @property
+    def selected_message(self) -> int:
+        return self.losses.messages[0]
+
+
+class _Reception(Claim, frozen=True):
+    """A claim about a gossip message that `node` received from `sender`."""
+
+    node: NodeId
+    sender: NodeId
+    message: int
+
+    @property
+    def selected_message(self) -> int:
+        return self.message
+
+
+# ---- heartbeats ------------------------------------------------------------------------------------------------------
+
+
+class HeartbeatProduced(Claim, frozen=True):
+    """`node` advanced its own heartbeat."""
+
+    node: NodeId
+    generation: int
+    heartbeat: int
+
+
+class HeartbeatReceived(_Reception, frozen=True):
+    """The message advanced the heartbeat of `subject` that `node` knows."""
+
+    subject: NodeId
+    generation: int
+    heartbeat: int
+
+
+class HeartbeatSpread(Claim, frozen=True):
+    """How far the heartbeats of `subject` that `node` lacks have spread.
+
+    Attributes:
+        process: The state of the subject's process: "up", "paused" or "down".
+        known: The newest (generation, heartbeat) that `node` has, or None if it has none.
+        newest: The subject's own (generation, heartbeat).
+        holders: The other running nodes that have a newer heartbeat than `known`.
+    """
+
+    node: NodeId
+    subject: NodeId
+    process: str
+    known: tuple[int, int] | None
+    newest: tuple[int, int]
+    holders: tuple[NodeId, ...]
+
+
+# ---- keys ------------------------------------------------------------------------------------------------------------
+
+
+class EndpointView(Claim, frozen=True):
+    """What `node` knows about `subject`. `keys` lists (key, value), and `tombstones` the deleted keys."""
+
+    node: NodeId
+    subject: NodeId
+    generation: int
+    heartbeat: int
+    version: int
+    keys: tuple[tuple[str, str], ...]
+    tombstones: tuple[str, ...]
+
+
+class GenerationStarted(Claim, frozen=True):
+    """A process of `node` started with this generation."""
+
+    node: NodeId
+    generation: int
+
+
+class KeyState(StrEnum):
+    """The state of a key in one node's copy of a gossip state."""
+
+    LIVE = "live"
+    TOMBSTONE = "tombstone"
+    ABSENT = "absent"
+
+
+class KeyChanged(Claim, frozen=True):
+    """A key of `subject` entered `state` at `node`. `version` is that of the key or tombstone, or 0 if it is absent."""
+
+    node: NodeId
+    subject: NodeId
+    key: str
+    state: KeyState
+    version: int
+
+
+class DeletionSkipped(_Reception, frozen=True):
+    """The message advanced the state of `subject` to `version`, past the deletion of `key`, but the key stayed."""
+
+    subject: NodeId
+    key: str
+    version: int
+
+
+# ---- rumors ----------------------------------------------------------------------------------------------------------
+
+
+class RumourStarted(Claim, frozen=True):
+    """`node` started a rumor."""
+
+    node: NodeId
+    text: str
+
+
+class RumourLearned(Claim, frozen=True):
+    """`node` learned a rumor from `sender`."""
+
+    node: NodeId
+    sender: NodeId
+    text: str
+
+
+class RumourRelayed(_Reception, frozen=True):
+    """The message brought the rumor to `node`, `waited_us` after `sender` had it (None if that is not traced)."""
+
+    text: str
+    waited_us: Micros | None
+
+
+class RumourSpread(Claim, frozen=True):
+    """Which nodes have ever had a rumor. The trace cannot tell for the nodes in `unknown`."""
+
+    origin: NodeId
+    text: str
+    reached: tuple[NodeId, ...]
+    missing: tuple[NodeId, ...]
+    unknown: tuple[NodeId, ...]
+
+
+class RumourArrival(Claim, frozen=True):
+    """`node` first had the rumor `delay_us` after its start or, unless `has_arrived`, still lacks it by then."""
+
+    node: NodeId
+    text: str
+    has_arrived: bool
+    delay_us: Micros

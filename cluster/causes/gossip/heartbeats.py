@@ -1,0 +1,71 @@
+"""Follows a node's heartbeats through the cluster: the relay path of one heartbeat, and why no newer one arrived.
+
+A turn is one node's handling of one input. The subject is the node whose heartbeat it is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.causes.claims import Claim
+from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatReceived, HeartbeatSpread
+from cluster.causes.gossip.obstacles import find_obstacles
+from cluster.causes.gossip.state import back_from, endpoints_at, reports_of, traced_message
+from cluster.causes.silence import gap_claims
+from cluster.causes.trace import RunTrace
+from cluster.core.types import NodeId, sorted_by_number
+from cluster.telemetry.gossip_trace import GossipUpdate
+from cluster.telemetry.turns import Turn
+
+
+def heartbeat_in(turn: Turn, subject: NodeId) -> tuple[int, int] | None:
+    """Return the (generation, heartbeat) to which a turn advanced its node's record of `subject`, if it did."""
+    for update in reports_of(turn, GossipUpdate):
+        for node, generation, heartbeat in update.heartbeats:
+            if node == subject:
+                return generation, heartbeat
+    return None
+
+
+def relay_path(trace: RunTrace, arrival: Turn, subject: NodeId) -> Iterator[Claim]:
+    """Follow the heartbeat that arrived in a turn back to the subject, one claim for each hop."""
+    version = heartbeat_in(arrival, subject)
+    assert version is not None, "the turn advanced the subject's heartbeat"
+    turn = arrival
+    while turn.node != subject:
+        yield HeartbeatReceived(turn.step, turn.node, turn.sender, traced_message(trace, turn), subject, *version)
+        sending = trace.sender_of(turn.trigger)
+        earlier = () if sending is None else back_from(trace, sending)
+        source = next((each for each in earlier if heartbeat_in(each, subject) is not None), None)
+        if source is None or heartbeat_in(source, subject) != version:
+            yield from gap_claims(trace, (turn.sender,), 0, turn.step)
+            return
+        turn = source
+    yield HeartbeatProduced(turn.step, subject, *version)
+
+
+def why_no_newer_heartbeat(trace: RunTrace, node: NodeId, subject: NodeId, since: int, until: int) -> list[Claim]:
+    """Explain why `node` has no newer heartbeat of `subject` at step `until`. Step `since` produced its last one."""
+    views = {each: endpoints_at(trace, each, until) for each in sorted_by_number(trace.nodes)}
+    versions = {
+        each: (view[subject].generation, view[subject].heartbeat) for each, view in views.items() if subject in view
+    }
+    known = versions.get(node)
+    if subject not in versions or not views[node]:
+        unknown = [each for each in (subject, node) if not views.get(each)]
+        obstacles = find_obstacles(trace, (node, subject), lambda each, step: each != node, since, until)
+        return [*obstacles, *gap_claims(trace, unknown, 0, until)]
+    informed = [each for each, version in versions.items() if known is None or version > known]
+    holders = [each for each in informed if each != subject and trace.process_state(each, until) != "down"]
+    receivers = (node,) if holders else trace.nodes  # while only the subject has them, any node could have relayed them
+    process = process_state(trace, subject, until)
+    return [
+        HeartbeatSpread(until, node, subject, process, known, versions[subject], tuple(holders)),
+        *find_obstacles(trace, (node, subject), lambda each, step: each in informed, since, until, receivers),
+    ]
+
+
+def process_state(trace: RunTrace, node: NodeId, step: int) -> str:
+    """Return "up", "paused" or "down". A process that started before the trace counts as up."""
+    state = trace.process_state(node, step)
+    return "up" if state == "starting" else state

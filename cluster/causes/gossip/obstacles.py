@@ -1,0 +1,82 @@
+"""Finds what kept a heartbeat, a key or a rumor from reaching a node: lost or delayed gossip, and faults."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Collection, Sequence
+from operator import attrgetter
+from typing import Final
+
+from cluster.causes.claims import Claim, MessagePending
+from cluster.causes.gossip.claims import GossipLost
+from cluster.causes.observations import summarize
+from cluster.causes.silence import active_faults, classify_undelivered, faults_on
+from cluster.causes.trace import RunTrace
+from cluster.core.types import MS, Micros, NodeId, sorted_by_number
+from cluster.telemetry.turns import GOSSIP, SentMessage
+
+# Whether a node had the news (a heartbeat, a key or a rumor) at a step.
+IsInformed = Callable[[NodeId, int], bool]
+# A message that has been in flight for less than this is not worth reporting.
+_DELAY_MIN_US: Final[Micros] = 50 * MS
+_step = attrgetter("step")
+
+
+def find_obstacles(
+    trace: RunTrace,
+    nodes: Sequence[NodeId],
+    is_informed: IsInformed,
+    since: int,
+    until: int,
+    receivers: Collection[NodeId] = (),
+) -> list[Claim]:
+    """List what hindered the gossip of `nodes` between two steps.
+
+    Only messages between an informed node and an uninformed one of `receivers` (by default, `nodes`) count. They count
+    in either direction, because an exchange needs both. The faults are those that caused these losses, and those that
+    targeted one of `nodes`.
+    """
+    period = trace.losses[bisect_left(trace.losses, since, key=_step) : bisect_right(trace.losses, until, key=_step)]
+    messages = [message for lost in period if (message := trace.message(lost.number)) is not None]
+    messages = [message for message in messages if _could_inform(message.sent, is_informed, receivers or nodes)]
+    found: list[Claim] = []
+    faults = {fault.id for _, fault in faults_on(trace, nodes, since, until)}
+    for node in nodes:
+        own = [message for message in messages if node in (message.sent.sender, message.sent.receiver)]
+        messages = [message for message in messages if node not in (message.sent.sender, message.sent.receiver)]
+        ends = {message.sent.number: (message.sent.sender, message.sent.receiver) for message in own}
+        undelivered = classify_undelivered(trace, own, until)
+        faults |= undelivered.faults
+        for step, losses in undelivered.lost:
+            peers = {end for number in losses.messages for end in ends[number]} - {node}
+            found.append(GossipLost(step, node, tuple(sorted_by_number(peers)), losses))
+    delayed = _oldest_delayed(trace, nodes[0], is_informed, since, until)
+    if delayed is not None:
+        found.append(MessagePending(delayed.step, summarize(trace.protocols, delayed), until))
+    return [*found, *active_faults(trace, nodes, since, until, faults)]
+
+
+def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collection[NodeId]) -> bool:
+    uninformed = [node for node in (sent.sender, sent.receiver) if not is_informed(node, sent.step)]
+    return sent.kind == GOSSIP and len(uninformed) == 1 and uninformed[0] in receivers
+
+
+def _oldest_delayed(
+    trace: RunTrace, node: NodeId, is_informed: IsInformed, since: int, until: int
+) -> SentMessage | None:
+    """Find the oldest gossip from an informed node that `node` has still not read, although its process is running."""
+    turns = trace.turns[bisect_left(trace.turns, since, key=_step) : bisect_right(trace.turns, until, key=_step)]
+    if trace.process_state(node, until) != "up":
+        return None
+    for turn in turns:
+        if turns[-1].at_us - turn.at_us < _DELAY_MIN_US:
+            break
+        for sent in turn.sent:
+            message = (
+                trace.message(sent.number)
+                if sent.receiver == node and _could_inform(sent, is_informed, (node,))
+                else None
+            )
+            if message is not None and trace.outcome(message, until) is None:
+                return sent
+    return None

@@ -1,0 +1,144 @@
+"""Renders the gossip claims as English text. Importing this module registers its functions with `causes.rendering`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from cluster.causes.gossip import claims
+from cluster.causes.rendering import counted, joined, loss_cause, render
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.text.escaping import escape_controls
+
+_NODES_NAMED_MAX: Final = 8
+
+
+def duration_text(duration_us: Micros) -> str:
+    """Return `412 ms` or `3.05 s`."""
+    return f"{duration_us / MS:.0f} ms" if duration_us < SECOND else f"{duration_us / SECOND:.2f} s"
+
+
+def nodes_text(nodes: Sequence[NodeId]) -> str:
+    """Return `n1, n2 and n3`. Of a long list, name only the first few."""
+    if len(nodes) <= _NODES_NAMED_MAX:
+        return joined(nodes)
+    named = nodes[: _NODES_NAMED_MAX - 2]
+    return joined([*named, f"{len(nodes) - len(named)} other nodes"])
+
+
+def source_text(sender: NodeId, message: int) -> str:
+    """Return `from n2 in m906`."""
+    return f"from {sender} in m{message}" if message else f"from {sender}"
+
+
+@render.register
+def _settings_applied(claim: claims.SettingsApplied) -> str:
+    if claim.detector == "timeout":
+        limits = f"timeout {duration_text(claim.timeout_us)}"
+    else:
+        limits = f"threshold {claim.threshold:g}, acceptable pause {duration_text(claim.acceptable_pause_us)}"
+    gossip = f"fanout {claim.fanout}, interval {duration_text(claim.interval_us)}"
+    return f"{claim.node} is retuned: detector {claim.detector}, {limits}, {gossip}"
+
+
+@render.register
+def _gossip_lost(claim: claims.GossipLost) -> str:
+    messages = counted(len(claim.losses.messages), "gossip message")
+    cause = loss_cause(claim.losses.cause, claim.losses.fault)
+    return f"{claim.node} loses {messages} to or from {nodes_text(claim.peers)}: {cause}"
+
+
+@render.register
+def _heartbeat_produced(claim: claims.HeartbeatProduced) -> str:
+    return f"{claim.node} advances its heartbeat to {claim.heartbeat} (generation {claim.generation})"
+
+
+@render.register
+def _heartbeat_received(claim: claims.HeartbeatReceived) -> str:
+    source = source_text(claim.sender, claim.message)
+    return f"{claim.node} receives {claim.subject}'s heartbeat {claim.heartbeat} {source}"
+
+
+@render.register
+def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
+    subject = f"{claim.subject} is {'running' if claim.process == 'up' else claim.process}"
+    generation, heartbeat = claim.newest
+    if claim.known == claim.newest:
+        return f"{subject} and has produced no heartbeat after {heartbeat}"
+    newest = f"heartbeat {heartbeat}"
+    known = "none" if claim.known is None else str(claim.known[1])
+    if claim.known is not None and claim.known[0] != generation:
+        newest += f" of generation {generation}"
+        known += f" of generation {claim.known[0]}"
+    holders = (
+        f"newer ones have reached {nodes_text(claim.holders)}" if claim.holders else "no other node has a newer one"
+    )
+    return f"{subject} and is at {newest}, but {claim.node} has {known}; {holders}"
+
+
+def endpoint_text(claim: claims.EndpointView) -> str:
+    """Return `generation 1, heartbeat 12, version 2; rumour/0 = 'tea'`."""
+    keys = [f"{escape_controls(key)} = {value!r}" for key, value in claim.keys]
+    keys += [f"{escape_controls(key)} deleted" for key in claim.tombstones]
+    versions = f"generation {claim.generation}, heartbeat {claim.heartbeat}, version {claim.version}"
+    return f"{versions}; {', '.join(keys)}" if keys else versions
+
+
+@render.register
+def _endpoint_view(claim: claims.EndpointView) -> str:
+    whose = "own state" if claim.node == claim.subject else f"copy of {claim.subject}'s state"
+    return f"{claim.node}'s {whose}: {endpoint_text(claim)}"
+
+
+@render.register
+def _generation_started(claim: claims.GenerationStarted) -> str:
+    return f"{claim.node} starts with generation {claim.generation}"
+
+
+@render.register
+def _key_changed(claim: claims.KeyChanged) -> str:
+    is_owner = claim.node == claim.subject
+    key = f"its key {claim.key!r}" if is_owner else f"{claim.subject}'s key {claim.key!r}"
+    if claim.state is claims.KeyState.ABSENT:
+        return f"{claim.node} discards its record of {key}"
+    if claim.state is claims.KeyState.LIVE:
+        return f"{claim.node} {'sets' if is_owner else 'receives'} {key} (version {claim.version})"
+    verb = "deletes" if is_owner else "receives the deletion of"
+    return f"{claim.node} {verb} {key} (tombstone, version {claim.version})"
+
+
+@render.register
+def _deletion_skipped(claim: claims.DeletionSkipped) -> str:
+    received = f"{claim.node} receives {claim.subject}'s state up to version {claim.version}"
+    return f"{received} {source_text(claim.sender, claim.message)}, without the tombstone, and keeps {claim.key!r}"
+
+
+@render.register
+def _rumour_started(claim: claims.RumourStarted) -> str:
+    return f"{claim.node} starts the rumor {claim.text!r}"
+
+
+@render.register
+def _rumour_learned(claim: claims.RumourLearned) -> str:
+    return f"{claim.node} learns the rumor {claim.text!r} from {claim.sender}"
+
+
+@render.register
+def _rumour_relayed(claim: claims.RumourRelayed) -> str:
+    waited = "" if claim.waited_us is None else f", {duration_text(claim.waited_us)} after {claim.sender} had it"
+    return f"{claim.node} learns the rumor {source_text(claim.sender, claim.message)}{waited}"
+
+
+@render.register
+def _rumour_spread(claim: claims.RumourSpread) -> str:
+    total = len(claim.reached) + len(claim.missing) + len(claim.unknown)
+    missing = f"; it has not reached {nodes_text(claim.missing)}" if claim.missing else ""
+    unknown = f"; unknown for {nodes_text(claim.unknown)}" if claim.unknown else ""
+    reached = f"{len(claim.reached)} of {counted(total, 'node')}"
+    return f"the rumor {claim.text!r} from {claim.origin} has reached {reached}{missing}{unknown}"
+
+
+@render.register
+def _rumour_arrival(claim: claims.RumourArrival) -> str:
+    outcome = "reaches" if claim.has_arrived else "has not reached"
+    return f"the rumor {claim.text!r} {outcome} {claim.node} after {duration_text(claim.delay_us)}"

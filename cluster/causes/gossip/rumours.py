@@ -1,0 +1,167 @@
+"""Answers `why rumor`: the infection path along which a rumor reached a node, and what delayed it.
+
+A turn is one node's handling of one input. A node is infected in the turn in which it starts or learns the rumor.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from operator import attrgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.claims import Claim
+from cluster.causes.gossip.claims import RumourArrival, RumourLearned, RumourRelayed, RumourSpread, RumourStarted
+from cluster.causes.gossip.obstacles import find_obstacles
+from cluster.causes.gossip.state import back_from, back_to_start, reports_of, settings_applied, traced_message
+from cluster.causes.silence import faults_on, gap_claims
+from cluster.causes.trace import RunTrace
+from cluster.core.gossip.ready import RumourReceived
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import Turn
+
+_DELAYED_NODES_MAX: Final = 4  # the nodes whose delay `why rumor` explains
+
+
+class _Rumour:
+    """One rumor, and the turns in which it infected nodes up to a step.
+
+    Attributes:
+        start: The turn that started the rumor, or None if the trace does not have it.
+        infections: The turns of each infected node, oldest first. A node that restarts is infected again.
+    """
+
+    def __init__(self, trace: RunTrace, newest: Turn, report: RumourReceived, until: int) -> None:
+        self.origin = report.origin
+        self.text = report.text
+        turns = [turn for turn in trace.turns if turn.step <= until and _infects(turn, report)]
+        # An origin that restarts can start an identical rumor again.
+        starts = [turn.step for turn in turns if not turn.sender]
+        first = max([step for step in starts if step <= newest.step], default=0)
+        last = min([step - 1 for step in starts if step > newest.step], default=until)
+        turns = [turn for turn in turns if first <= turn.step <= last]
+        self.start = next((turn for turn in turns if not turn.sender), None)
+        self.first_step = turns[0].step
+        self.infections: dict[NodeId, list[Turn]] = {}
+        for turn in turns:
+            self.infections.setdefault(turn.node, []).append(turn)
+
+    def is_known_to(self, node: NodeId, step: int) -> bool:
+        return node in self.infections and self.infections[node][0].step <= step
+
+
+def _infects(turn: Turn, rumour: RumourReceived) -> bool:
+    return any(replace(report, teller=rumour.teller) == rumour for report in reports_of(turn, RumourReceived))
+
+
+def matching_rumours(turn: Turn, text: str) -> list[RumourReceived]:
+    """Return the rumors that a turn started or learned, only those with `text` unless it is empty."""
+    wanted = text.casefold().split()
+    return [report for report in reports_of(turn, RumourReceived) if wanted in ([], report.text.casefold().split())]
+
+
+def rumour_claims(turn: Turn) -> list[Claim]:
+    """List the rumors that a turn started or learned."""
+    return [
+        RumourLearned(turn.step, turn.node, report.teller, report.text)
+        if turn.sender
+        else RumourStarted(turn.step, turn.node, report.text)
+        for report in reports_of(turn, RumourReceived)
+    ]
+
+
+def why_rumour(
+    trace: RunTrace, text: str, targets: Sequence[NodeId], nodes: Sequence[NodeId], step: int
+) -> list[Claim]:
+    """Explain how the newest rumor with `text` (empty: any) reached `targets` or, by default, the slowest nodes."""
+    seen = [(turn, report) for turn in trace.turns if turn.step <= step for report in matching_rumours(turn, text)]
+    if not seen:
+        return []
+    started = [(turn, report) for turn, report in seen if not turn.sender]
+    rumour = _Rumour(trace, *(started or seen)[-1], step)
+    if targets:
+        return [claim for node in targets for claim in _why_at(trace, rumour, node, step)]
+    reached = [node for node in nodes if node in rumour.infections]
+    lacking = [node for node in nodes if node not in rumour.infections]
+    unknown = [node for node in lacking if trace.gap(node, _known_since(rumour), step) is not None]
+    missing = [node for node in lacking if node not in unknown]
+    answer: list[Claim] = [
+        RumourSpread(step, rumour.origin, rumour.text, tuple(reached), tuple(missing), tuple(unknown))
+    ]
+    slowest, *others = [*missing, *sorted(reached, key=lambda node: -rumour.infections[node][0].step)]
+    delayed = [node for node in others if node in missing or _had_own_fault(trace, rumour, node)]
+    for node in (slowest, *delayed[: _DELAYED_NODES_MAX - 1]):
+        answer += _why_at(trace, rumour, node, step)
+    return [*answer, *gap_claims(trace, unknown[:1], _known_since(rumour), step)]
+
+
+def why_infected(trace: RunTrace, turn: Turn, report: RumourReceived) -> list[Claim]:
+    """Explain how a rumor reached a node in one turn."""
+    return _infection_path(trace, _Rumour(trace, turn, report, turn.step), turn)
+
+
+def _known_since(rumour: _Rumour) -> int:
+    """Return the step from which a node's trace must be complete to show that the node never had the rumor."""
+    return 0 if rumour.start is None else rumour.start.step
+
+
+def _had_own_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
+    """Check whether a fault that spared the origin targeted `node` before it was infected."""
+    faults = faults_on(trace, (node,), rumour.first_step, rumour.infections[node][0].step)
+    return any(rumour.origin not in fault.targets or fault.kind == "cut" for _, fault in faults)
+
+
+def _why_at(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[Claim]:
+    """Explain how and when the rumor reached `node`, or why it has not by `step`."""
+    infection = rumour.infections[node][0] if node in rumour.infections else None
+    until = step if infection is None else infection.step
+    answer = gap_claims(trace, (node,), _known_since(rumour), until)
+    start = rumour.start
+    if start is not None and not answer and node != rumour.origin:
+        last = infection or trace.turns[bisect_right(trace.turns, step, key=attrgetter("step")) - 1]
+        answer.append(RumourArrival(last.step, node, rumour.text, infection is not None, last.at_us - start.at_us))
+    if infection is not None:
+        return [*answer, *_infection_path(trace, rumour, infection)]
+    return [
+        *answer,
+        *(() if start is None else (RumourStarted(start.step, start.node, rumour.text),)),
+        *find_obstacles(trace, (node, rumour.origin), rumour.is_known_to, rumour.first_step, step),
+        *settings_applied(back_to_start(trace.turns_back_from(node, step))),
+    ]
+
+
+def _infection_path(trace: RunTrace, rumour: _Rumour, infection: Turn) -> list[Claim]:
+    """List the hops from the origin to one infection, newest first, then what delayed the nodes on that path."""
+    path: list[Claim] = []
+    relays = [infection.node]
+    turn = infection
+    while turn.sender:
+        source = _infection_of_sender(trace, rumour, turn)
+        waited_us = None if source is None else turn.at_us - source.at_us
+        path.append(
+            RumourRelayed(turn.step, turn.node, turn.sender, traced_message(trace, turn), rumour.text, waited_us)
+        )
+        if source is None:
+            path += gap_claims(trace, (turn.sender,), 0, turn.step)
+            break
+        relays.append(source.node)
+        turn = source
+    else:
+        path.append(RumourStarted(turn.step, turn.node, rumour.text))
+    if not infection.sender:
+        return path
+    obstacles = find_obstacles(
+        trace, list(dict.fromkeys(relays)), rumour.is_known_to, rumour.first_step, infection.step
+    )
+    return [*path, *obstacles, *settings_applied(back_from(trace, infection))]
+
+
+def _infection_of_sender(trace: RunTrace, rumour: _Rumour, turn: Turn) -> Turn | None:
+    """Find the turn in which the sender of the received message had itself been infected, unless a gap may hide it."""
+    sending = trace.sender_of(turn.trigger)
+    if sending is None:
+        return None
+    earlier = [each for each in rumour.infections.get(turn.sender, ()) if each.step <= sending.step]
+    return earlier[-1] if earlier and trace.gap(turn.sender, earlier[-1].step, sending.step) is None else None

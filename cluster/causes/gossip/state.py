@@ -1,0 +1,109 @@
+"""Reconstructs a node's gossip state at a step from the updates in its turns (one turn per input that it handled)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from cluster.causes.claims import Claim
+from cluster.causes.debugger import NotReached
+from cluster.causes.explainer import Listing
+from cluster.causes.gossip.claims import EndpointView, SettingsApplied
+from cluster.causes.rendering import render
+from cluster.causes.silence import gap_claims
+from cluster.causes.trace import RunTrace
+from cluster.core.effects import Retune
+from cluster.core.gossip.snapshot import EndpointSnapshot
+from cluster.core.types import NodeId
+from cluster.telemetry.gossip_trace import DetectorUpdate, GossipUpdate
+from cluster.telemetry.turns import RECORD, START, Turn
+
+UpdateT = TypeVar("UpdateT", GossipUpdate, DetectorUpdate)
+ReportT = TypeVar("ReportT")
+
+
+def check_gossip_is_traced(trace: RunTrace) -> None:
+    """Raise `NotReached` for a trace from a release that did not record gossip and failure detector state."""
+    if trace.turns and not any(reports_of(turn, DetectorUpdate) for turn in trace.turns):
+        raise NotReached(
+            "this recording has no gossip or failure detector state because an older release made it; "
+            "record the lab again with --messages"
+        )
+
+
+def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
+    """Return the reports of one type in a turn."""
+    return [report for report in turn.reports if isinstance(report, kind)]
+
+
+def back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
+    """Yield a node's turns, given newest first, down to the one with which its process or its trace began."""
+    for turn in turns:
+        yield turn
+        if turn.input_kind in (START, RECORD):
+            return
+
+
+def back_from(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
+    """Yield `turn`, then the earlier turns of the same process, newest first."""
+    return back_to_start(chain((turn,), trace.turns_before(turn)))
+
+
+def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[UpdateT]) -> list[tuple[Turn, UpdateT]]:
+    """Return the last complete update of `node` and all later ones up to `step`, or nothing if some may be missing."""
+    updates: list[tuple[Turn, UpdateT]] = []
+    for turn in back_to_start(trace.turns_back_from(node, step)):
+        for update in reports_of(turn, kind):
+            updates.append((turn, update))
+            if update.is_complete:
+                return updates[::-1] if trace.gap(node, turn.step, step) is None else []
+    return []
+
+
+def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, EndpointSnapshot]:
+    """Return what `node` knows about each node after `step`. The result is empty if the trace does not show it."""
+    endpoints: dict[NodeId, EndpointSnapshot] = {}
+    heartbeats: dict[NodeId, int] = {}
+    for _, update in updates_since_snapshot(trace, node, step, GossipUpdate):
+        heartbeats.update({subject: heartbeat for subject, _, heartbeat in update.heartbeats})
+        endpoints.update({endpoint.node: endpoint for endpoint in update.endpoints})
+    return {
+        subject: replace(endpoint, heartbeat=heartbeats.get(subject, endpoint.heartbeat))
+        for subject, endpoint in endpoints.items()
+    }
+
+
+def endpoint_view(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
+    """Return the claim that `node` holds this state."""
+    keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
+    tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
+    return EndpointView(
+        step, node, endpoint.node, endpoint.generation, endpoint.heartbeat, endpoint.max_version, keys, tombstones
+    )
+
+
+def traced_message(trace: RunTrace, turn: Turn) -> int:
+    """Return the id of the message that a turn received, or 0 if its sending was not traced."""
+    return turn.trigger if trace.message(turn.trigger) is not None else 0
+
+
+def settings_applied(turns: Iterable[Turn]) -> list[Claim]:
+    """Describe the first change of settings among `turns`, if there is one."""
+    for turn in turns:
+        if isinstance(turn.input, Retune):
+            detect = turn.input.detect
+            gossip = turn.input.gossip
+            detector = (detect.decider, detect.threshold, detect.acceptable_pause_us, detect.timeout_us)
+            return [SettingsApplied(turn.step, turn.node, *detector, gossip.fanout, gossip.interval_us)]
+    return []
+
+
+def unavailable_state(trace: RunTrace, node: NodeId, step: int) -> Listing:
+    """Say why `show` has no state to list for a node."""
+    if trace.process_state(node, step) == "down":
+        return Listing([f"{node} is down"])
+    gaps = gap_claims(trace, (node,), 0, step)
+    return Listing([render(gap) for gap in gaps] or [f"{node} has not started yet"], gaps)

@@ -1,0 +1,147 @@
+"""Traces the gossip and failure detector state of a node for the debugger, identically in live and simulated runs.
+
+A turn is one node's handling of one input. Each turn reports only what it changed. The whole state is reported when
+tracing starts and every `SNAPSHOT_ROUNDS` gossip rounds, so that a reader recovers from missing records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.core.detect.events import ShadowConvicted, SubjectSnapshot, VerdictChanged
+from cluster.core.detect.phi import DETECTORS
+from cluster.core.effects import Effect, FromGossip, Met, Order, ReplicaInput, Report, Retune
+from cluster.core.gossip.messages import Digest
+from cluster.core.gossip.ready import RumourReceived
+from cluster.core.gossip.snapshot import EndpointSnapshot
+from cluster.core.raft.ready import Froze, Tick
+from cluster.core.types import Micros, NodeId, is_node_id
+
+if TYPE_CHECKING:
+    from cluster.core.gossip.machine import Gossip
+    from cluster.core.replica import Replica
+
+SNAPSHOT_ROUNDS: Final = 10
+_INPUTS_THAT_CHANGE_ALL_SUBJECTS: Final = (Froze, Retune, Met)
+_GOSSIP_INPUTS: Final = (FromGossip, Tick, Order, *_INPUTS_THAT_CHANGE_ALL_SUBJECTS)
+
+
+class GossipUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The changes to a node's gossip state in one turn.
+
+    Attributes:
+        heartbeats: The (node, generation, heartbeat) of each node whose generation or heartbeat changed.
+        endpoints: The state of each node whose generation or keys changed or, if `is_complete`, of all nodes.
+    """
+
+    heartbeats: tuple[tuple[NodeId, int, int], ...]
+    endpoints: tuple[EndpointSnapshot, ...]
+    is_complete: bool
+
+
+class DetectorUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The changes to a node's failure detector in one turn.
+
+    Attributes:
+        now_us: The time on the node's own clock.
+        arrivals: The nodes for which the detector counted a heartbeat.
+        subjects: The state for each node with a heartbeat or a new verdict or, if `is_complete`, for all nodes.
+    """
+
+    now_us: Micros
+    arrivals: tuple[NodeId, ...]
+    subjects: tuple[SubjectSnapshot, ...]
+    is_complete: bool
+
+
+GossipTraceReport = GossipUpdate | DetectorUpdate | VerdictChanged | RumourReceived
+
+
+class GossipTracer:
+    """Compares the state of one process with what it last reported. Create a new tracer for each process."""
+
+    def __init__(self, replica: Replica, *, is_new_process: bool) -> None:
+        self._replica = replica
+        gossip = replica.gossip
+        self._digests = {} if is_new_process else {digest.node: digest for digest in gossip.digests()}
+        self._own_version = gossip.version_of(replica.node)
+        self._with_tombstones: dict[NodeId, EndpointSnapshot] = {}
+        self._snapshot_due_us: Micros | None = None
+
+    def is_snapshot_due(self, now: Micros) -> bool:
+        return self._snapshot_due_us is None or now >= self._snapshot_due_us
+
+    def reports(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:
+        """Return the reports of the turn that the replica has just taken, at time `now` on its own clock."""
+        gossip = self._replica.gossip
+        is_complete = self.is_snapshot_due(now)
+        own_version = gossip.version_of(
+            gossip.node
+        )  # a Raft message can change it, by starting or ending a leader term
+        if not is_complete and type(input) not in _GOSSIP_INPUTS and own_version == self._own_version:
+            return []
+        self._own_version = own_version
+        if is_complete:
+            self._snapshot_due_us = now + SNAPSHOT_ROUNDS * gossip.policy.interval_us
+        events = [effect.event for effect in effects if type(effect) is Report]
+        reports: list[GossipTraceReport] = [
+            event for event in events if isinstance(event, VerdictChanged | RumourReceived)
+        ]
+        update = self._gossip_update(gossip, is_complete=is_complete)
+        if update.heartbeats or update.endpoints:
+            reports.append(update)
+        detector = self._replica.detector
+        arrivals = tuple(self._replica.advanced_heartbeats) if type(input) is FromGossip else ()
+        if is_complete or type(input) in _INPUTS_THAT_CHANGE_ALL_SUBJECTS:
+            return [*reports, DetectorUpdate(now, arrivals, detector.inspect_all(now), True)]
+        judged = [event.subject for event in events if isinstance(event, VerdictChanged | ShadowConvicted)]
+        snapshots = [detector.inspect(subject, now) for subject in dict.fromkeys((*arrivals, *judged))]
+        return [*reports, DetectorUpdate(now, arrivals, tuple(filter(None, snapshots)), False)]
+
+    def _gossip_update(self, gossip: Gossip, *, is_complete: bool) -> GossipUpdate:
+        heartbeats = []
+        endpoints = []
+        for digest in gossip.digests():
+            node = digest.node
+            old = self._digests.get(node)
+            if digest is old and not is_complete and node not in self._with_tombstones:
+                continue
+            self._digests[node] = digest
+            if old is None or old.heartbeat != digest.heartbeat or old.generation != digest.generation:
+                heartbeats.append((node, digest.generation, digest.heartbeat))
+            must_report = is_complete or old is None or _versions(old) != _versions(digest)
+            if must_report or node in self._with_tombstones:  # a tombstone can disappear without a new version
+                endpoint = gossip.inspect(node)
+                assert endpoint is not None, "a node with a digest is known"
+                previous = self._with_tombstones.pop(node, endpoint)
+                if endpoint.tombstones:
+                    self._with_tombstones[node] = endpoint
+                if must_report or endpoint.keys != previous.keys:
+                    endpoints.append(endpoint)
+        return GossipUpdate(tuple(heartbeats), tuple(endpoints), is_complete)
+
+
+def _versions(digest: Digest) -> tuple[int, int, int]:
+    return digest.generation, digest.max_version, digest.gc_version
+
+
+def is_plausible(report: GossipTraceReport) -> bool:
+    """Check that a decoded report has valid node names, and values from which φ can be computed."""
+    match report:
+        case GossipUpdate():
+            nodes = [*(node for node, _, _ in report.heartbeats), *(endpoint.node for endpoint in report.endpoints)]
+            return all(map(is_node_id, nodes))
+        case DetectorUpdate():
+            return all(map(is_node_id, report.arrivals)) and all(map(_is_plausible_subject, report.subjects))
+        case VerdictChanged():
+            return is_node_id(report.subject) and report.detector in DETECTORS
+    return is_node_id(report.origin) and is_node_id(report.teller)
+
+
+def _is_plausible_subject(snapshot: SubjectSnapshot) -> bool:
+    has_all_detectors = len(snapshot.silence_limits_us) == len(snapshot.convicted) == len(DETECTORS)
+    has_threshold = 0 < snapshot.threshold < 1e9
+    return is_node_id(snapshot.subject) and snapshot.decider in DETECTORS and has_all_detectors and has_threshold
