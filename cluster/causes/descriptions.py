@@ -52,7 +52,7 @@ def describe_effects(protocols: ProtocolSet, turn: Turn) -> str:
 
 
 def describe_turn(trace: RunTrace, turn: Turn, subjects: Collection[NodeId] = ()) -> str:
-    """Describe the input, the effects and the protocol events of a turn. `subjects` limits the events to these nodes."""
+    """Describe the input, the effects and the protocol events of a turn. `subjects` selects events by node."""
     protocols = trace.protocols
     if turn.input_kind == RECORD:
         return describe_input(protocols, turn)

@@ -20,6 +20,7 @@ from cluster.telemetry.turns import LostMessage
 
 _MACHINE_FAULTS: Final = ("skew", "drift", "disk")
 _DELAYING_FAULTS: Final = ("slow", "reorder", "throttle")
+_FAULTS_ENDED_BY_STATE: Final = {"up": ("crash", "pause"), "down": ("pause",)}
 
 
 class Undelivered(msgspec.Struct, frozen=True):
@@ -85,15 +86,19 @@ def active_faults(
 
 def faults_on(trace: RunTrace, nodes: Iterable[NodeId], since: int, until: int) -> list[tuple[int, FaultBegan]]:
     """List the faults that targeted one of `nodes` at some time between two steps, each with the step of its start."""
-    targets = set(nodes)
-    found: dict[int, tuple[int, FaultBegan]] = {}
+    wanted = set(nodes)
+    faults: dict[int, tuple[int, FaultBegan]] = {}
+    affected: dict[int, set[NodeId]] = {}  # fault id -> its targets among `nodes`
     for record in trace.events:
         event = record.event
-        if isinstance(event, FaultEnded) and record.step <= since:
-            found.pop(event.id, None)
-        elif isinstance(event, FaultBegan) and record.step <= until:
-            if not targets.isdisjoint(event.targets):
-                found.setdefault(event.id, (record.step, event))
-            elif record.step <= since:  # a restart or a resume removed the node from the fault's targets
-                found.pop(event.id, None)
-    return list(found.values())
+        if isinstance(event, FaultBegan) and record.step <= until and (record.step <= since or event.id not in faults):
+            faults[event.id] = (record.step, event)
+            affected[event.id] = wanted.intersection(event.targets)
+        elif isinstance(event, FaultEnded) and record.step <= since:
+            affected.pop(event.id, None)
+        elif isinstance(event, ProcessChanged) and record.step <= since:
+            # A process can leave a crash or a pause that continues for others. Not every trace records that.
+            for fault_id, targets in affected.items():
+                if faults[fault_id][1].kind in _FAULTS_ENDED_BY_STATE.get(event.state, ()):
+                    targets.discard(event.node)
+    return [faults[fault_id] for fault_id, targets in affected.items() if targets]

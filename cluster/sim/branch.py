@@ -62,7 +62,7 @@ class Branch:
     @property
     def steps_available(self) -> int:
         """The number of steps simulated so far."""
-        return self._stepped_run.world.steps
+        return len(self._turn_recorder.times) - 1
 
     @property
     def over(self) -> bool:

@@ -88,6 +88,7 @@ class SteppedRun:
             world.checker.emit(violation_event)
             if world.turn_recorder is not None:
                 world.turn_recorder.add_event(violation_event)
+                world.turn_recorder.end_run()
             self._end_run()
         finally:
             if world.turn_recorder is not None:

@@ -84,6 +84,11 @@ class TurnRecorder:
         self._number = number
         self._now = now
 
+    def end_run(self) -> None:
+        """Give the last step a time if the run ended while preparing it: in an override, or in healing faults."""
+        if self._step == len(self.times):
+            self.times.append(self._now)
+
     def flush(self) -> None:
         """Emit the record of the current input, if any, and then the losses and events that followed it."""
         host = self._host

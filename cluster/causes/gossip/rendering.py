@@ -15,7 +15,7 @@ _NODES_NAMED_MAX: Final = 8
 
 def duration_text(duration_us: Micros) -> str:
     """Return `412 ms` or `3.05 s`."""
-    return f"{duration_us / MS:.0f} ms" if duration_us < SECOND else f"{duration_us / SECOND:.2f} s"
+    return f"{duration_us // MS} ms" if duration_us < SECOND else f"{duration_us / SECOND:.2f} s"
 
 
 def nodes_text(nodes: Sequence[NodeId]) -> str:

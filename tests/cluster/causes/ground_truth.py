@@ -1,7 +1,7 @@
 """The real state of a simulated run at every step, for checking explanations.
 
-The run is repeated without a trace recorder. Its Raft objects, logs, disk bytes, network queue and fault table are
-observed directly, so nothing here passes through the records that the explanations read.
+The run is repeated without a trace recorder. Its Raft, gossip and detector objects, logs, disk bytes, network queue and
+fault table are observed directly, so nothing here passes through the records that the explanations read.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from operator import itemgetter
 
 import pytest
 
+from cluster.core.detect.detector import FailureDetector
+from cluster.core.detect.phi import DETECTORS
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.raft import machine, replication
 from cluster.core.raft.machine import Raft
@@ -62,6 +64,68 @@ class RealState:
         return self.term_at(index) == term and self.durable_index >= index
 
 
+@dataclass(frozen=True)
+class RealEndpoint:
+    """One node's copy of a gossip state. `keys` maps each key to its `KeyValue`."""
+
+    generation: int
+    heartbeat: int
+    version: int
+    keys: dict
+
+
+@dataclass(frozen=True)
+class RealMonitor:
+    """A failure detector's raw data about one node."""
+
+    arrival_us: int
+    has_heartbeat: bool
+    is_suspected: bool
+    intervals: tuple
+
+
+@dataclass(frozen=True)
+class RealGossip:
+    """A node's gossip and failure detector state."""
+
+    endpoints: dict = field(default_factory=dict)
+    monitors: dict = field(default_factory=dict)
+    detect_policy: object = None
+    gossip_policy: object = None
+    suspended_until_us: int = 0
+
+    def suspects(self, subject):
+        return subject in self.monitors and self.monitors[subject].is_suspected
+
+    def heartbeat(self, subject):
+        endpoint = self.endpoints.get(subject)
+        return None if endpoint is None else (endpoint.generation, endpoint.heartbeat)
+
+    def has_rumour(self, text, origin=None):
+        return any(
+            key.startswith("rumour/") and entry.value == text and origin in (None, node)
+            for node, endpoint in self.endpoints.items()
+            for key, entry in endpoint.keys.items()
+        )
+
+
+def read_gossip(replica, previous):
+    """Copy a replica's state. Unchanged parts are shared with the `previous` copy, to save memory."""
+    detector = replica.detector
+    decider = DETECTORS.index(detector._policy.decider)
+    endpoints = {
+        node: RealEndpoint(state.generation, state.heartbeat, state.max_version, dict(state.keys))
+        for node, state in replica.gossip._endpoints.items()
+    }
+    monitors = {
+        node: RealMonitor(peer.arrival_us, peer.has_heartbeat, peer.convicted[decider], tuple(peer.window._intervals))
+        for node, peer in detector._subjects.items()
+    }
+    endpoints = previous.endpoints if endpoints == previous.endpoints else endpoints
+    monitors = previous.monitors if monitors == previous.monitors else monitors
+    return RealGossip(endpoints, monitors, detector._policy, replica.gossip._policy, detector._suspended_until_us)
+
+
 @dataclass
 class RealTurn:
     """One call of `Host.take`."""
@@ -76,6 +140,9 @@ class RealTurn:
     message: int
     before: RealState
     after: RealState = None
+    gossip_before: RealGossip = None  # empty in a new process
+    gossip: RealGossip = None
+    counted_heartbeats: list = field(default_factory=list)  # the nodes that were reported to the detector
     timer_expired: bool = False
     installed_snapshot: bool = False
     commit_config: Membership | None = None  # the configuration in force when the node, as leader, decided to commit
@@ -150,7 +217,10 @@ class GroundTruth:
             self._step = 1
             while not run.over:
                 run.advance(10_000)
-        self.steps = run.world.steps
+            if self._turn.step > run.world.steps:  # the violation occurred while the faults were healed
+                self._observe_world(run.world)
+                self.times.append(run.world.now)
+        self.steps = max(run.world.steps, self._turn.step)
         self.violation = run.violation
         self.policy = run.world.policy
 
@@ -166,6 +236,10 @@ class GroundTruth:
     def state(self, node, step):
         turns = self.turns_until(node, step)
         return turns[-1].after if turns else RealState()
+
+    def gossip(self, node, step):
+        turns = self.turns_until(node, step)
+        return turns[-1].gossip if turns else RealGossip()
 
     def process(self, node, step):
         return _value_at(self.process_changes[node], step, "down")
@@ -194,6 +268,7 @@ class GroundTruth:
         wrap(Link, "send", self._send)
         wrap(Link, "send_gossip", self._send)
         wrap(Disk, "submit", self._submit)
+        wrap(FailureDetector, "record_heartbeat", self._count_heartbeat)
         wrap(Raft, "step", self._raft_step)
         wrap(RaftState, "send", self._reply)
         wrap(machine, "on_election_timeout", self._timer_expired)
@@ -297,6 +372,7 @@ class GroundTruth:
         turn = self._turn = RealTurn(
             self._step, host._world.now, host.protocol_now(), node, host.epoch, is_start, input, number, before
         )
+        turn.gossip_before = RealGossip() if is_start else self.turns[node][-1].gossip
         self.turns[node].append(turn)
         if message is not None:
             message.received = turn
@@ -306,6 +382,7 @@ class GroundTruth:
             original(host, input)
         finally:
             turn.after = self._read_state(host.replica)
+            turn.gossip = read_gossip(host.replica, turn.gossip_before)
 
     def _read_state(self, replica):
         if replica.raft is None:
@@ -344,6 +421,10 @@ class GroundTruth:
         if ready.persist is not None or raft.state.node not in self._terms:
             self._read_log(raft.state)
         return ready
+
+    def _count_heartbeat(self, original, detector, subject, now):
+        self._turn.counted_heartbeats.append(subject)
+        original(detector, subject, now)
 
     def _submit(self, original, disk, persist):
         self._turn.writes.append(persist.token)

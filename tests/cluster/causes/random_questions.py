@@ -12,6 +12,8 @@ from msgspec.structs import replace
 
 from cluster.causes import claims, debug_commands
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
+from cluster.causes.detector import claims as detector_claims
+from cluster.causes.gossip import claims as gossip_claims
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import event_types
 from cluster.causes.questions import claims_at_step, writes_submitted_at
@@ -20,10 +22,12 @@ from cluster.causes.raft.nodes import describe_nodes
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.violations import explain_violation, list_violations
+from cluster.core.effects import Order, Retune
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
-from cluster.core.raft.ready import Tick
+from cluster.core.raft.ready import Froze, Tick
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import FIELDS, MESSAGE_KINDS, RECORD, START, FieldChange, GapCause, TraceInterrupted, Turn
+from tests.cluster.causes.gossip_verifiers import check_suspicion_answer
 from tests.cluster.causes.ground_truth import GroundTruth
 from tests.cluster.causes.verifiers import Facts, FalseClaim, newest_configuration, require, truncation_of, verify
 
@@ -95,8 +99,8 @@ def hard_questions(truth):
     """Group questions, as (step, line), by the rare event of the real run that they are about."""
     found = defaultdict(list)
     for turn in (turn for turns in list(truth.turns.values()) for turn in turns):
-        for event, delay, line in (*log_questions(turn), *election_questions(turn)):
-            found[event].append((min(truth.steps, turn.step + delay), line))
+        for event, delay, line in (*log_questions(turn), *election_questions(turn), *gossip_questions(turn)):
+            found[event].append((max(1, min(truth.steps, turn.step + delay)), line))
     return list(found.values())
 
 
@@ -140,13 +144,38 @@ def election_questions(turn):
         yield "timeout", 0, f"why {turn.step}"
 
 
+def gossip_questions(turn):
+    """Yield the same as `log_questions`, for suspicions, rumors and changes of settings."""
+    node = turn.node
+    for subject in turn.gossip_before.monitors if turn.gossip.monitors is not turn.gossip_before.monitors else ():
+        is_suspected = turn.gossip.suspects(subject)
+        if is_suspected != turn.gossip_before.suspects(subject):
+            event = ("verdict", is_suspected, turn.gossip.detect_policy.decider)
+            yield event, 0, f"why {subject} suspected by {node}"
+            yield event, 0, f"why {turn.step}"
+            yield event, 200, f"why {subject} suspected"
+            yield event, 20, f"why {node}"
+            yield event, -30, f"why {subject} not suspected by {node}"
+    if isinstance(turn.input, Order) and turn.input.verb == "rumour":
+        for delay in (0, 10, 60, 400, 2_000):
+            yield "rumor", delay, "why rumor"
+            yield "rumor", delay, f"why rumor {turn.input.argument} at n2"
+    if isinstance(turn.input, Retune | Froze):
+        yield type(turn.input), 0, f"show {node} phi"
+
+
 def random_question(truth, hard, messages, rng):
     """Draw a step and a question."""
     step = rng.randrange(1, truth.steps + 1)
     node = rng.choice(truth.setup.members)
     state = truth.state(node, step)
     recent = max(1, rng.randint(min(state.commit, state.last_index) - 2, state.last_index))
+    other = rng.choice([each for each in truth.setup.members if each != node] or ["leader"])
     questions = [
+        f"why {node} suspected",
+        f"why {node} suspected by {other}",
+        f"why rumor at {node}",
+        f"show {node} {rng.choice(('phi', 'gossip'))}",
         "why",
         f"why {step}",
         f"why m{rng.choice(messages)}",
@@ -181,6 +210,8 @@ def writes_before_restarts(truth):
 
 
 def form_of(asked):
+    if isinstance(asked, debug_commands.Show):
+        return f"show {asked.part}"
     if asked.pattern is None:
         return (
             "violation"
@@ -220,6 +251,14 @@ def situations_of(claim, step, facts):
             yield f"entry removed: {claim.removal}"
         case raft_claims.EntryNotCommitted() if claim.obstacle is not None:
             yield f"quorum but no commit: {claim.obstacle}"
+        case detector_claims.PhiReading() if claim.is_suspected:
+            yield f"suspected by {claim.detector}"
+        case detector_claims.PhiReading() if claim.grace_us or claim.suspended_us:
+            yield "startup grace period" if claim.grace_us else "convictions suspended"
+        case gossip_claims.HeartbeatReceived() if claim.sender != claim.subject:
+            yield "relayed heartbeat"
+        case gossip_claims.RumourSpread() if claim.missing:
+            yield "rumor still spreading"
         case claims.TraceIncomplete() | raft_claims.CommitNotTraced():
             yield f"gap: {claim.cause}"
 
@@ -322,5 +361,11 @@ def _check_answer(reader, step, line, facts, tally, examples):
     asked = debug_commands.parse_command(line, PROTOCOLS)
     check_claims(answer, step, facts, tally, examples)
     check_verdict(asked, answer, step, facts)
+    if (
+        form_of(asked) == "suspected"
+        and len(asked.pattern.subjects) == len(asked.pattern.of) == 1
+        and "leader" not in line
+    ):
+        check_suspicion_answer(asked.pattern, answer, step, facts)
     tally.answers[form_of(asked)] += 1
     return True

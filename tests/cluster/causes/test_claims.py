@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 from enum import Enum
+from pathlib import Path
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
 from cluster.causes import claims
+from cluster.causes.detector import suspicions
+from cluster.causes.gossip import heartbeats
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import BECOMES, MESSAGE, event_types
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft import commitment, entries
 from cluster.causes.reasons import render_reasons
+from cluster.core.detect.phi import DETECTORS
 from cluster.sim.setup import Setup
 from tests.cluster.causes.random_questions import Tally, check_run
 from tests.cluster.causes.verifiers import VERIFIERS, FalseClaim, verify
+from tui.cli.repro_files import load_repro
 
 
 def claim_types(base):
@@ -49,7 +54,34 @@ WITH_SNAPSHOTS = Setup(
     think_us=5_000,
     schedule=("at 0.3 isolate leader for 1500ms", "at 1.9 crash followers.1 for 300ms"),
 )
-SAMPLE = (*(Setup(seed=seed, steps=6_000) for seed in (0, 14, 20)), WITH_SNAPSHOTS, *WITH_BUGS)
+# Suspicions under each detector, with the settings changed in the middle of silences.
+WITH_TUNING = Setup(
+    seed=52,
+    nodes=7,
+    steps=7_000,
+    calm=True,
+    clients=1,
+    faults=(),
+    schedule=(
+        "at 0.5 pause n3 for 1500ms",
+        "at 0.5 isolate n7 for 1s",
+        "at 0.6 rumour tea",
+        "at 1.2 tune threshold 3 acceptable-pause 20ms",
+        "at 1.5 loss all 40% for 2s",
+        "at 2.1 tune detector normal fanout 1",
+        "at 2.2 crash n6 for 900ms",
+        "at 2.5 rumour coffee",
+        "at 3 tune detector cassandra threshold 1 interval 50ms",
+        "at 3.1 pause n2 for 400ms",
+        "at 3.6 tune detector timeout timeout 300ms",
+        "at 3.7 latency n5 all 400ms for 1s",
+    ),
+)
+GOSSIP_BUGS = ("reuse_generation", "purge_tombstones_early", "count_stale_heartbeats", "ignore_local_pause")
+WITH_GOSSIP_BUGS = tuple(
+    load_repro(str(Path(__file__).parents[1] / "sim" / "repros" / f"{bug}.json")).setup for bug in GOSSIP_BUGS
+)
+SAMPLE = (*(Setup(seed=seed, steps=6_000) for seed in (0, 14, 20)), WITH_SNAPSHOTS, *WITH_BUGS, WITH_TUNING)
 HARD_SITUATIONS = {
     "append rejected: conflict",
     "append rejected: missing_entry",
@@ -57,6 +89,7 @@ HARD_SITUATIONS = {
     "commit learned from leader",
     "commit learned from snapshot",
     "commit without a quorum",
+    "convictions suspended",
     "duplicate message",
     "duplicate vote",
     "entry removed: restart",
@@ -69,12 +102,16 @@ HARD_SITUATIONS = {
     "quorum but no commit: acks_pending",
     "quorum but no commit: not_leader",
     "quorum but no commit: older_term",
+    "relayed heartbeat",
+    "rumor still spreading",
+    "startup grace period",
+    *(f"suspected by {detector}" for detector in DETECTORS),
     "voter unknown",
 }
 
 
-def check_runs(setups, answers_per_run):
-    tally = Tally()
+def check_runs(setups, answers_per_run, tally=None):
+    tally = tally or Tally()
     for setup in setups:
         check_run(setup, answers_per_run, tally)
     return tally
@@ -82,7 +119,7 @@ def check_runs(setups, answers_per_run):
 
 @pytest.fixture(scope="module")
 def sample():
-    return check_runs(SAMPLE, 200)
+    return check_runs(WITH_GOSSIP_BUGS, 20, check_runs(SAMPLE, 240))
 
 
 @pytest.fixture(scope="module")
@@ -112,6 +149,8 @@ def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
         "violation",
         "commit index",
         "lost",
+        "show phi",
+        "show gossip",
         MESSAGE,
         BECOMES,
         *event_types(PROTOCOLS),
@@ -127,6 +166,9 @@ def test_no_false_claim_in_10_000_answers(capsys):
     tally = Tally()
     for seed in range(100):
         check_run(Setup(seed=seed, steps=6_000 if seed % 10 else 25_000), 120, tally)  # snapshots need long runs
+        if seed % 4 == 0:
+            check_run(Setup(seed=seed, steps=6_000, gossip_checks=True), 120, tally)
+            check_run(replace(WITH_TUNING, seed=seed, calm=False), 120, tally)
         tally.examples.clear()  # they keep their runs in memory
     with capsys.disabled():
         print(  # noqa: T201
@@ -149,6 +191,8 @@ def altered(value):
             return [other for other in type(value) if other is not value]
         case int():
             return [value + 1, value + 2_000]
+        case float():
+            return [value + 0.2, value + 3]
         case str():
             return ["n2" if value == "n1" else "n1"]
         case msgspec.Struct():
@@ -225,3 +269,25 @@ def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
     monkeypatch.setattr(commitment, "_refusal", accepted)
     with pytest.raises(FalseClaim, match="did not accept"):
         check_runs(SAMPLE, 200)
+
+
+def test_reporting_the_initial_threshold_after_tuning_is_caught(monkeypatch):
+    snapshot_claims = suspicions.snapshot_claims
+
+    def with_initial_threshold(step, node, snapshot):
+        return snapshot_claims(step, node, replace(snapshot, threshold=8.0))
+
+    monkeypatch.setattr(suspicions, "snapshot_claims", with_initial_threshold)
+    with pytest.raises(FalseClaim, match="the settings is"):
+        check_runs([WITH_TUNING], 100)
+
+
+@pytest.mark.exhaustive
+def test_skipping_a_hop_of_the_relay_path_is_caught(monkeypatch):
+    def first_and_last_hop(trace, arrival, subject):
+        path = list(heartbeats.relay_path(trace, arrival, subject))
+        return [path[0], path[-1]]
+
+    monkeypatch.setattr(suspicions, "relay_path", first_and_last_hop)
+    with pytest.raises(FalseClaim, match="the relay path is"):
+        check_runs([WITH_TUNING], 200)

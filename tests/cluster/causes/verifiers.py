@@ -767,9 +767,11 @@ def verify_witnessed(claim, facts):
 
 @verifies(claims.BugInjected)
 def verify_bug_injected(claim, facts):
-    raft = facts.truth.policy.raft
+    policy = facts.truth.policy
+    parts = (policy.raft, policy.gossip, policy.detect)
     require(
-        claim.step == 0 and getattr(raft, claim.name, None) != getattr(type(raft)(), claim.name, None),
+        claim.step == 0
+        and any(getattr(part, claim.name, None) != getattr(type(part)(), claim.name, None) for part in parts),
         "the nodes have no such bug",
     )
 

@@ -20,8 +20,8 @@ USAGES: Final = {
     "back": "back [N]: go back N steps",
     "continue": "continue [5s]: run for a duration (default: to the next breakpoint or the end)",
     "find": "find role leader | crash | RequestVote from n4 …: list the matches after this step",
-    "why": "why [m906 | role leader | commit 21 of n1 | violation]: list the causes",
-    "show": "show [n1,n2 | leader] [log | progress | store]: show node state at this step",
+    "why": "why [m906 | leader | n3 suspected | rumor | violation]: list the causes",
+    "show": "show [n1,n2 | leader] [log | progress | store | phi | gossip]: show node state",
     "drop": "drop [m906]: drop a message (default: the selected one)",
     "delay": "delay [m906] 80ms: delay a message in a new branch",
     "branches": "branches: list the branches",
@@ -52,7 +52,33 @@ def completions(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = False) 
     name = debug_commands.command_name(text)
     if matching_verbs or name not in USAGES:
         return matching_verbs or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
-    return tuple(f"{verb} {word}" for word in _WORDS_AFTER_VERB.get(name, ()) if word.lower().startswith(rest.lower()))
+    words = (*_WORDS_AFTER_VERB.get(name, ()), *_arguments_with_nodes(name, rest.lower(), nodes))
+    return tuple(f"{verb} {word}" for word in words if word.lower().startswith(rest.lower()))
+
+
+def _arguments_with_nodes(verb: str, typed: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
+    """Return the possible continuations of arguments that name nodes, such as `n3 suspected by n1` and `n1 phi`."""
+    *complete_words, _ = typed.split(" ")
+    prefix = "".join([f"{word} " for word in complete_words])
+    following: tuple[str, ...] = ()
+    match verb, complete_words[1:] if verb == "break" else complete_words:
+        case "show", []:
+            following = (*nodes, "leader", "followers", "all")
+        case "show", [_]:
+            following = tuple(PROTOCOLS.parts)
+        case _ if verb not in ("to", "find", "why", "break"):
+            pass
+        case _, [] if typed.removeprefix(prefix) and (verb != "break" or prefix):
+            following = nodes
+        case _, [subject] if subject in nodes:
+            following = ("suspected", "cleared")
+        case _, [subject, "suspected" | "cleared", *_] if subject in nodes:
+            prefix = prefix.removesuffix("by ")
+            following = tuple(f"by {node}" for node in nodes if node != subject) if prefix.endswith("ed ") else ()
+        case _, ["rumor" | "rumour"] | ["rumor" | "rumour", "at"]:
+            prefix = prefix.removesuffix("at ")
+            following = tuple(f"at {node}" for node in nodes)
+    return tuple(prefix + word for word in following)
 
 
 def complete_pattern(text: str) -> tuple[str, ...]:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
+from cluster.causes.claims import TraceIncomplete
 from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_violation_row
 from cluster.core.errors import FaultlineError
@@ -38,6 +39,10 @@ if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
 
 DIAGRAM, MESSAGE, WHY = 1, 2, 3  # pane numbers
+INCOMPLETE_TRACE = (
+    "Events from before tracing began cannot be explained. "
+    "Ask again after the next one, or start the lab with --messages."
+)
 COMMAND_TASK = "run a debugger command"  # name of the background task
 
 
@@ -404,6 +409,10 @@ class DebuggerController(Controller):
                 self._focus_pane(WHY)
         if destination is not None and not self._view.command and self._dashboard.pane() == "reasons":
             self._focus_pane(DIAGRAM)  # the command only moved the selection
+        if self._state.source == "lab" and any(
+            isinstance(reason.claim, TraceIncomplete) for reason in self._view.reasons
+        ):
+            self.show_notice(INCOMPLETE_TRACE)
         if self._view.current_name != previous_branch:
             await self._run.play()
 

@@ -17,7 +17,7 @@ from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
 
-SEARCH_HINT = "Examples: leader, RequestVote from n4, commit 21 of n1, crash. tab completes."
+SEARCH_HINT = "Examples: leader, RequestVote from n4, n3 suspected, crash. tab completes."
 
 
 class Navigator(Protocol):

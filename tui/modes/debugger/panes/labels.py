@@ -12,16 +12,19 @@ from functools import lru_cache
 
 from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram import DiagramRow, count_messages
+from cluster.causes.gossip.state import reports_of
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.raft.observations import effects_of, entries_carried
 from cluster.causes.rendering import violation_text
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import turn_that_decided
 from cluster.commands import display_command
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.gossip.ready import RumourReceived
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import RoleChanged
-from cluster.core.types import MS, NodeId
+from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
 from cluster.telemetry.turns import (
     APPEND,
@@ -36,7 +39,7 @@ from cluster.telemetry.turns import (
     SentMessage,
     Turn,
 )
-from tui.widgets.drawing.spans import duration, listed
+from tui.widgets.drawing.spans import count, duration, listed
 
 _SHORT = {
     REQUEST_VOTE: "vote?",
@@ -139,12 +142,26 @@ def outcome_labels(turn: Turn) -> tuple[str, ...]:
     role = effects_of(turn).role
     if role is not None and role.after == "leader":
         return describe_effects(PROTOCOLS, turn), f"leads term {role.term}"
-    return (describe_effects(PROTOCOLS, turn),)
+    return gossip_event_labels(turn) or (describe_effects(PROTOCOLS, turn),)
+
+
+def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
+    """Return labels for the suspicions and rumors of a turn, longest first, or nothing if it has none."""
+    verdicts = reports_of(turn, VerdictChanged)
+    suspected = sorted_by_number([verdict.subject for verdict in verdicts if verdict.convicted])
+    cleared = sorted_by_number([verdict.subject for verdict in verdicts if not verdict.convicted])
+    rumour = [f"{'learns' if turn.sender else 'starts'} a rumor"] if reports_of(turn, RumourReceived) else []
+    groups = [(verb, nodes) for verb, nodes in (("suspects", suspected), ("stops suspecting", cleared)) if nodes]
+    named = [*(f"{verb} {listed(nodes)}" for verb, nodes in groups), *rumour]
+    counted = [*(f"{verb} {count(len(nodes), 'node')}" for verb, nodes in groups), *rumour]
+    return ("; ".join(named), "; ".join(counted), counted[0]) if named else ()
 
 
 def state_change_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for a state change that no message triggered, with and without its reason."""
-    change = describe_effects(PROTOCOLS, turn) or "resumes"
+    change = describe_effects(PROTOCOLS, turn)
+    if not change:
+        return gossip_event_labels(turn) or ("resumes",)
     role = turn.change("role")
     steps_down = role is not None and role.before == "leader"  # that text already has the reason
     reason = role_change_reason(turn)

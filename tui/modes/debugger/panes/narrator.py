@@ -12,12 +12,14 @@ from typing import Final
 
 from cluster.causes.descriptions import describe_effects, describe_input, describe_loss
 from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
+from cluster.causes.gossip.state import reports_of
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.raft.descriptions import describe_membership_change
 from cluster.causes.raft.entries import current_configuration
 from cluster.causes.raft.observations import entries_carried
 from cluster.causes.raft.rendering import entry_range
 from cluster.causes.trace import RunTrace
+from cluster.core.detect.events import VerdictChanged
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import majority
 from cluster.core.types import NodeId, sorted_by_number
@@ -144,6 +146,9 @@ def _explain_note(row: DiagramRow) -> str:
     if turn.input_kind == WAKE:
         return f"{describe_input(PROTOCOLS, turn)}. The node must account for the pause before trusting its timers."
     text = f"{turn.node}: {labels.state_change_labels(turn)[0]}."
+    if role is None and any(verdict.convicted for verdict in reports_of(turn, VerdictChanged)):
+        suspicion = labels.gossip_event_labels(turn)[0]
+        return f"{turn.node} {suspicion}: no new heartbeat arrived in time. Press w for φ and the causes."
     if role is not None and role.after == "precandidate":
         began = f"{turn.node}'s election timer expires ({labels.role_change_reason(turn)})."
         return f"{began} A pre-vote comes first, so that a node that cannot win does not disrupt the cluster."
@@ -271,6 +276,10 @@ def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
             text = f"{senders} transfers leadership to {receivers}, which need not wait for its election timeout"
         case InstallSnapshot():
             text = f"{senders} sends a snapshot to {receivers}: the missing entries were compacted from {senders}'s log"
+        case _ if events := [
+            f"{turn.node} {texts[0]}" for turn in row.turns if (texts := labels.gossip_event_labels(turn))
+        ]:
+            text = f"{senders} gossips to {receivers}: {'; '.join(events)}"
         case _ if sent[0].kind == GOSSIP:
             text = f"{senders} gossips its view of the nodes to {receivers}. Elections do not depend on gossip"
         case _:
