@@ -29,6 +29,7 @@ class WordReader:
     def __init__(self, text: str, words: Sequence[Word]) -> None:
         self.text = text
         self._words = list(words)
+        self.previous = ""  # the normalized word that was consumed last
 
     @property
     def next(self) -> str:
@@ -49,12 +50,13 @@ class WordReader:
         """Consume and return the next word. At the end of the line, raise an error that names `expected`."""
         if not self._words:
             raise incomplete_command(self.text, expected)
+        self.previous = self.next
         return self._words.pop(0)
 
     def skip(self, *keys: str) -> bool:
         """Consume the next word if it is one of `keys`. Return whether it was."""
         if self.next in keys:
-            self._words.pop(0)
+            self.take("")
             return True
         return False
 

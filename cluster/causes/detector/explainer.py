@@ -41,7 +41,9 @@ NEGATED: Final = "negated"  # the value of a `CLEARED` pattern that was written 
 
 def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
     """Parse the rest of `n3 suspected [by NODES]` or `suspected [of] [n3] [by NODES]`."""
-    if pattern.what == CLEARED and line.skip(SUSPECTED):
+    if line.previous == "not":
+        if not line.skip(SUSPECTED):
+            raise invalid_word(line.take("'suspected'"), "'suspected'", (SUSPECTED,))
         pattern = replace(pattern, value=NEGATED)
     subjects = pattern.of
     if not subjects and (line.skip("of") or line.next not in ("", "by")):

@@ -64,9 +64,10 @@ def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collect
 def _oldest_delayed(
     trace: RunTrace, node: NodeId, is_informed: IsInformed, since: int, until: int
 ) -> SentMessage | None:
-    """Find the oldest gossip from an informed node that `node` has still not read, although its process is running."""
+    """Find the oldest gossip from an informed node that `node` has still not read, although it was running."""
     turns = trace.turns[bisect_left(trace.turns, since, key=_step) : bisect_right(trace.turns, until, key=_step)]
-    if trace.process_state(node, until) != "up":
+    stops = [fault for _, fault in faults_on(trace, (node,), since, until) if fault.kind in ("pause", "crash")]
+    if stops or trace.process_state(node, until) != "up":
         return None
     for turn in turns:
         if turns[-1].at_us - turn.at_us < _DELAY_MIN_US:

@@ -129,6 +129,7 @@ class TraceMerger:
                 previous_state = self._processes.get(item.node, "") if isinstance(item, ProcessChanged) else ""
                 if self._is_new(item):
                     self._add_event(item, previous_state)
+                    self._add_pauses_hidden_by_freeze(item)
 
     def time_of(self, at_us: Micros) -> Micros:
         """Convert a machine time to trace time, capped at the time of the newest step."""
@@ -279,6 +280,14 @@ class TraceMerger:
         self._add_record(ExternalEvent(step, replace(event, at_us=now), previous_state))
         if isinstance(event, ProcessChanged) and event.state == "down":
             self._lose_in_flight(event.node, step, now)
+
+    def _add_pauses_hidden_by_freeze(self, event: Event) -> None:
+        """Mark the targets of a pause fault as paused if the lab is frozen: their processes do not change state."""
+        if isinstance(event, FaultBegan) and event.kind == "pause" and self._frozen_since_us:
+            for node in event.targets:
+                if self._processes.get(node, "up") == "up":
+                    self._processes[node] = "paused"
+                    self._add_event(ProcessChanged(event.at_us, node, "paused", 0, 0, f"pause #{event.id}"), "up")
 
     def _lose_in_flight(self, node: NodeId, step: int, now: Micros) -> None:
         """Record all messages in flight to a stopped process as lost."""

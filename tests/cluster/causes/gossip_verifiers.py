@@ -157,7 +157,7 @@ def verify_deletion_skipped(claim, facts):
     require_turn(claim, facts, check)
 
 
-# ---- rumors. The runs under test give each rumor a different text. ----------------------------------------------------
+# ---- rumors. The runs under test give each rumor a different text. ---------------------------------------------------
 
 
 def is_infection(turn, text):

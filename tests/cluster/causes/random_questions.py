@@ -194,7 +194,8 @@ def random_question(truth, hard, messages, rng):
 
 def fixed_questions(truth):
     """Return the questions for every trace: the rarest patterns and, after a violation, the preceding commits."""
-    questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "truncate", "pause")]
+    questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "truncate", "pause", "cleared", "rumor")]
+    questions += [(step, f"why {truth.setup.members[-1]} suspected") for step in (1, 30)]  # in the startup grace period
     if truth.violation is not None:
         commits = [turn for turns in truth.turns.values() for turn in turns if turn.commit_config is not None]
         questions += [(turn.step, f"why commit {turn.after.commit} of {turn.node}") for turn in commits[-5:]]
@@ -238,6 +239,7 @@ def situations_of(claim, step, facts):
     """Name the hard situations that a verified claim describes."""
     if getattr(claim, "quorum", None) is not None:
         yield from quorum_situations(claim, step, facts.truth)
+    yield from gossip_situations(claim)
     match claim:
         case raft_claims.EntryRejected():
             yield f"append rejected: {claim.rejection}"
@@ -251,16 +253,20 @@ def situations_of(claim, step, facts):
             yield f"entry removed: {claim.removal}"
         case raft_claims.EntryNotCommitted() if claim.obstacle is not None:
             yield f"quorum but no commit: {claim.obstacle}"
+        case claims.TraceIncomplete() | raft_claims.CommitNotTraced():
+            yield f"gap: {claim.cause}"
+
+
+def gossip_situations(claim):
+    match claim:
         case detector_claims.PhiReading() if claim.is_suspected:
             yield f"suspected by {claim.detector}"
-        case detector_claims.PhiReading() if claim.grace_us or claim.suspended_us:
-            yield "startup grace period" if claim.grace_us else "convictions suspended"
+        case detector_claims.PhiReading() if claim.suspended_us:
+            yield "convictions suspended"
         case gossip_claims.HeartbeatReceived() if claim.sender != claim.subject:
             yield "relayed heartbeat"
         case gossip_claims.RumourSpread() if claim.missing:
             yield "rumor still spreading"
-        case claims.TraceIncomplete() | raft_claims.CommitNotTraced():
-            yield f"gap: {claim.cause}"
 
 
 def quorum_situations(claim, step, truth):

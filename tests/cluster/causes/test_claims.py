@@ -104,7 +104,6 @@ HARD_SITUATIONS = {
     "quorum but no commit: older_term",
     "relayed heartbeat",
     "rumor still spreading",
-    "startup grace period",
     *(f"suspected by {detector}" for detector in DETECTORS),
     "voter unknown",
 }

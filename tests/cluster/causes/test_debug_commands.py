@@ -144,7 +144,7 @@ def test_request_pattern_matches_a_key_without_its_prefix() -> None:
     trace = traced_run(PARTITIONED)[0]
     every, of_key, of_node = (
         list(find_hits(trace, asked.pattern, 0))
-        for asked in map(parse_command, ("find get", "find get k0", "find n1 get k0"))
+        for asked in [parse_command(line, PROTOCOLS) for line in ("find get", "find get k0", "find n1 get k0")]
         if isinstance(asked, Find)
     )
     assert 0 < len(of_node) <= len(of_key) < len(every)

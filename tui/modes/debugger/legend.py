@@ -23,6 +23,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol(LINES["leader"], "leader", "lifeline of a leader"),
             Symbol(LINES["candidate"], "candidate", "lifeline of a candidate"),
             Symbol("!", "bad", "truncates conflicting log entries"),
+            Symbol("•", "warn", "suspicion or rumor"),
         ],
         "Time bar": [
             Symbol("2━━", "term.2", "term with a leader"),

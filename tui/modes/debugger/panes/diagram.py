@@ -204,7 +204,7 @@ def _draw_note(line: Line, turn: Turn, layout: Columns, width: int) -> None:
 
 
 def step_glyph(turn: Turn) -> tuple[str, str]:
-    """Return the glyph and style for a step's role, leader or log change, or ("", "") if there is none."""
+    """Return the glyph and style for a role, leader or log change, a suspicion or a rumor, or else ("", "")."""
     role = turn.change("role")
     leader = turn.change("leader")
     if role is not None and role.after == "leader":
@@ -217,7 +217,7 @@ def step_glyph(turn: Turn) -> tuple[str, str]:
         return "○", str(role.after)
     if role is not None or (leader is not None and leader.after is not None):
         return "●", "follower"
-    return "", ""
+    return ("•", "warn") if labels.gossip_event_labels(turn) else ("", "")
 
 
 def _draw_messages(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, message: int, width: int) -> None:
