@@ -198,6 +198,7 @@ def _election() -> Iterator[str]:
 
 
 _CRASH = ("7 -n 3 --calm", "to 1s", "crash leader for 2s", "to role leader")
+_GOSSIP = ("52 -n 7 --calm --set interval=100ms", "to 1s")
 TABLES: dict[str, Callable[[], Iterable[str]]] = {
     "keys": _keys,
     "commands": lambda: _verbs(VERBS),
@@ -218,6 +219,8 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
         "show n1",
         "why commit 21 of n1",
     ),
+    "suspicion": lambda: _debugged(*_GOSSIP, "isolate n7 for 2s", "to n7 suspected by n1", "why", "show n1 phi"),
+    "rumor": lambda: _debugged(*_GOSSIP, "isolate n7 for 2s", "rumor tea", "to 4s", "why rumor"),
     "old value": lambda: _debugged(
         "13 --calm --clients 3 --break serve_reads_locally --break check_quorum",
         "to 1s",

@@ -109,6 +109,16 @@ def test_freeze_adds_no_time_and_no_pause() -> None:
     assert trace.events[0].event.at_us == 10
 
 
+def test_pause_injected_during_a_freeze_pauses_its_target():
+    harness = Harness()
+    harness.merger.add_event(FreezeChanged(START_US + 10, True))
+    harness.merger.add_event(FaultBegan(START_US + 20, 1, "pause", "pause n2", "pause n2", ("n2",), 0, "me"))
+    harness.merger.add_event(FreezeChanged(START_US + 30, False))
+    harness.merger.add_event(ProcessChanged(START_US + 90, "n2", "up", 7, 1, "SIGCONT"))
+    trace = harness.settle()
+    assert [trace.process_state("n2", step) for step in (2, 3)] == ["paused", "up"]
+
+
 def test_turn_from_before_tracing_is_reported_as_a_gap() -> None:
     told = Harness()
     told.report("n1", turn_note(START_US + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))

@@ -20,3 +20,18 @@ def test_completion_offers_standard_words_and_explains_released_ones() -> None:
     assert completions("find tr", ()) == ("find truncate",)
     assert usage_hints("future b") == usage_hints("branch b")
     assert usage_hints("late 5ms") == usage_hints("delay 5ms") != usage_hints("delay n1 5ms")
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("why n2 s", ("why n2 suspected",)),
+        ("to n2 suspected ", ("to n2 suspected by n1",)),
+        ("break on n1 suspected by n", ("break on n1 suspected by n2",)),
+        ("why rumor at n2", ("why rumor at n2",)),
+        ("show n1 ph", ("show n1 phi",)),
+        ("find su", ("find suspected",)),
+    ],
+)
+def test_completion_continues_questions_about_nodes(typed, offered):
+    assert completions(typed, ("n1", "n2")) == offered
