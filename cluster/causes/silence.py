@@ -20,7 +20,6 @@ from cluster.telemetry.turns import LostMessage
 
 _MACHINE_FAULTS: Final = ("skew", "drift", "disk")
 _DELAYING_FAULTS: Final = ("slow", "reorder", "throttle")
-_FAULTS_ENDED_BY_STATE: Final = {"up": ("crash", "pause"), "down": ("pause",)}
 
 
 class Undelivered(msgspec.Struct, frozen=True):
@@ -96,9 +95,17 @@ def faults_on(trace: RunTrace, nodes: Iterable[NodeId], since: int, until: int) 
             affected[event.id] = wanted.intersection(event.targets)
         elif isinstance(event, FaultEnded) and record.step <= since:
             affected.pop(event.id, None)
-        elif isinstance(event, ProcessChanged) and record.step <= since:
-            # A process can leave a crash or a pause that continues for others. Not every trace records that.
+        for kind, node in _released_targets(event) if record.step <= since else ():
             for fault_id, targets in affected.items():
-                if faults[fault_id][1].kind in _FAULTS_ENDED_BY_STATE.get(event.state, ()):
-                    targets.discard(event.node)
+                if faults[fault_id][1].kind == kind:
+                    targets.discard(node)
     return [faults[fault_id] for fault_id, targets in affected.items() if targets]
+
+
+def _released_targets(event: object) -> list[tuple[str, NodeId]]:
+    """Return the (fault kind, node) pairs that an event ends. A fault may continue for its other targets."""
+    if isinstance(event, ProcessChanged) and event.state == "up":
+        return [("crash", event.node), ("pause", event.node)]
+    if isinstance(event, FaultBegan) and event.kind == "crash":
+        return [("pause", node) for node in event.targets]
+    return []

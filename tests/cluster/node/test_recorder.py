@@ -3,30 +3,47 @@
 from __future__ import annotations
 
 import random
-from types import SimpleNamespace
 from typing import cast
 
 from cluster.core.effects import FromPeer, SendPeer
+from cluster.core.policy import Policy
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVote
+from cluster.core.raft.ready import Tick
 from cluster.core.replica import Replica
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net.wire import PEER
 from cluster.node.fault_shim import FaultShim
 from cluster.node.recorder import StepRecorder
 from cluster.node.transport import Transport
+from cluster.telemetry.gossip_trace import SNAPSHOT_ROUNDS
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
 from cluster.telemetry.turns import RECORD
 
 BEAT, ANSWER = AppendEntries(1, 0, 0, (), 0, 1), AppendEntriesResponse(1, True, 0, 0, 0, 1)
 
 
+def new_replica():
+    return Replica("n1", ("n1", "n2", "n3"), ("n2",), Policy(), random.Random(1), 1)
+
+
+async def test_whole_state_is_repeated_so_that_a_reader_recovers_from_dropped_reports():
+    batches = []
+    recorder = StepRecorder(new_replica(), cast(Transport, None), batches.append, 0, RECORD)
+    for round_number in range(1, 2 * SNAPSHOT_ROUNDS + 1):
+        recorder.handle(Tick(), round_number * Policy().gossip.interval_us)
+    recorder.flush()
+    turns = decode_turn_reports(batches[0])
+    complete = [turn for turn in turns if any(getattr(report, "is_complete", False) for report in turn.reports)]
+    assert [turns.index(turn) for turn in complete] == [0, SNAPSHOT_ROUNDS, 2 * SNAPSHOT_ROUNDS]
+    assert all(turn.fields for turn in complete), "a non-voter's fields never change, but must be repeated too"
+
+
 async def test_duplicated_message_is_recorded_twice() -> None:
-    told: list[bytes] = []
+    batches: list[bytes] = []
     effects = [SendPeer("n2", ANSWER), SendPeer("n3", ANSWER)]
-    replica = SimpleNamespace(
-        node="n1", raft=None, role=SimpleNamespace(value="follower"), handle=lambda input, now: effects
-    )
-    recorder = StepRecorder(cast(Replica, replica), cast(Transport, None), told.append, 0, RECORD)
+    replica = new_replica()
+    replica.handle = lambda input, now: effects
+    recorder = StepRecorder(replica, cast(Transport, None), batches.append, 0, RECORD)
     shim = FaultShim("n1", random.Random(1))
     shim.doubled = recorder.record_duplicate
     shim.apply(FaultPlan(1, (LinkFault("n1", "n2", duplicate=1.0),)), 0)
@@ -35,7 +52,7 @@ async def test_duplicated_message_is_recorded_twice() -> None:
             assert isinstance(effect, SendPeer)
             shim.send(effect.to, PEER.encode(effect.message), lambda to, data: None, 0)
     recorder.flush()
-    _, first, second = decode_turn_reports(told[0])
+    _, first, second = decode_turn_reports(batches[0])
     assert isinstance(first, TurnReport)
     assert isinstance(second, TurnReport)
     for turn in (first, second):
