@@ -27,7 +27,7 @@ from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Req
 from cluster.core.raft.ready import Froze, Tick
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import FIELDS, MESSAGE_KINDS, RECORD, START, FieldChange, GapCause, TraceInterrupted, Turn
-from tests.cluster.causes.gossip_verifiers import check_suspicion_answer
+from tests.cluster.causes.gossip_verifiers import check_suspicion_answer, is_infection
 from tests.cluster.causes.ground_truth import GroundTruth
 from tests.cluster.causes.verifiers import Facts, FalseClaim, newest_configuration, require, truncation_of, verify
 
@@ -196,6 +196,7 @@ def fixed_questions(truth):
     """Return the questions for every trace: the rarest patterns and, after a violation, the preceding commits."""
     questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "truncate", "pause", "cleared", "rumor")]
     questions += [(step, f"why {truth.setup.members[-1]} suspected") for step in (1, 30)]  # in the startup grace period
+    questions.append((truth.steps, f"why {truth.setup.members[-1]}"))  # a non-voter, in a large cluster
     if truth.violation is not None:
         commits = [turn for turns in truth.turns.values() for turn in turns if turn.commit_config is not None]
         questions += [(turn.step, f"why commit {turn.after.commit} of {turn.node}") for turn in commits[-5:]]
@@ -208,6 +209,13 @@ def writes_before_restarts(truth):
     return [
         last.step for turns in truth.turns.values() for last, start in pairwise(turns) if last.writes and start.is_start
     ]
+
+
+def steps_with_infections(truth):
+    """Return the steps at which a node started or learned a rumor."""
+    turns = [turn for turns in truth.turns.values() for turn in turns]
+    texts = [turn.input.argument for turn in turns if isinstance(turn.input, Order) and turn.input.verb == "rumour"]
+    return [turn.step for turn in turns for text in texts if is_infection(turn, text)]
 
 
 def form_of(asked):
@@ -347,6 +355,8 @@ def check_run(setup, count, tally):
                     check_claims(described, step, facts, tally, examples)
             except FalseClaim as error:
                 raise FalseClaim(f"{setup}, withheld {facts.withheld}: '{line}' at step {step}: {error}") from None
+        for step in steps_with_infections(truth):
+            check_claims(claims_at_step(trace, step), step, facts, tally, examples)
         for step in writes_before_restarts(truth):
             check_claims(writes_submitted_at(trace, step), step, facts, tally, examples)
         for step, law in list_violations(trace):  # how a recording, which has no witness, explains the violation

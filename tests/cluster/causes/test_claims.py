@@ -72,7 +72,7 @@ WITH_TUNING = Setup(
         "at 2.2 crash n6 for 900ms",
         "at 2.5 rumour coffee",
         "at 3 tune detector cassandra threshold 1 interval 50ms",
-        "at 3.1 pause n2 for 400ms",
+        "at 3.1 pause n1,n2 for 600ms",
         "at 3.6 tune detector timeout timeout 300ms",
         "at 3.7 latency n5 all 400ms for 1s",
     ),
