@@ -354,7 +354,7 @@ class ReadOnlyDebugger(Generic[R]):
             return why_hit(trace, self._current_hit)
         pattern = self._current_pattern
         if pattern is not None and pattern.subjects:  # the step may have similar events about other nodes
-            nodes = tuple({turn.node for turn in trace.turns_at(self.step)})
+            nodes = tuple(dict.fromkeys(turn.node for turn in trace.turns_at(self.step)))
             return why_newest(trace, msgspec.structs.replace(pattern, of=nodes), self.run.nodes, self.step)
         return why_step(trace, self.step)
 

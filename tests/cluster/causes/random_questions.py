@@ -194,7 +194,9 @@ def random_question(truth, hard, messages, rng):
 
 def fixed_questions(truth):
     """Return the questions for every trace: the rarest patterns and, after a violation, the preceding commits."""
-    questions = [(truth.steps, f"why {pattern}") for pattern in ("cas", "truncate", "pause", "cleared", "rumor")]
+    questions = [
+        (truth.steps, f"why {pattern}") for pattern in ("cas", "truncate", "pause", "request", "cleared", "rumor")
+    ]
     questions += [(step, f"why {truth.setup.members[-1]} suspected") for step in (1, 30)]  # in the startup grace period
     questions.append((truth.steps, f"why {truth.setup.members[-1]}"))  # a non-voter, in a large cluster
     if truth.violation is not None:

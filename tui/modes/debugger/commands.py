@@ -58,27 +58,33 @@ def completions(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = False) 
 
 def _arguments_with_nodes(verb: str, typed: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
     """Return the possible continuations of arguments that name nodes, such as `n3 suspected by n1` and `n1 phi`."""
-    *complete_words, _ = typed.split(" ")
-    prefix = "".join([f"{word} " for word in complete_words])
+    *words, last_word = typed.split(" ")
     following: tuple[str, ...] = ()
-    match verb, complete_words[1:] if verb == "break" else complete_words:
-        case "show", []:
-            following = (*nodes, "leader", "followers", "all")
-        case "show", [_]:
-            following = tuple(PROTOCOLS.parts)
-        case _ if verb not in ("to", "find", "why", "break"):
-            pass
-        case _, [] if typed.removeprefix(prefix) and (verb != "break" or prefix):
-            following = nodes
-        case _, [subject] if subject in nodes:
-            following = ("suspected", "cleared")
-        case _, [subject, "suspected" | "cleared", *_] if subject in nodes:
-            prefix = prefix.removesuffix("by ")
-            following = tuple(f"by {node}" for node in nodes if node != subject) if prefix.endswith("ed ") else ()
-        case _, ["rumor" | "rumour"] | ["rumor" | "rumour", "at"]:
-            prefix = prefix.removesuffix("at ")
-            following = tuple(f"at {node}" for node in nodes)
-    return tuple(prefix + word for word in following)
+    if verb == "show" and len(words) < 2:
+        following = tuple(PROTOCOLS.parts) if words else (*nodes, "leader", "followers", "all")
+    elif verb in ("to", "find", "why"):
+        following = _pattern_continuations(words, last_word, nodes)
+    elif verb == "break" and words:
+        following = _pattern_continuations(words[1:], last_word, nodes)
+    return tuple(" ".join([*words, continuation]) for continuation in following)
+
+
+def _pattern_continuations(words: list[str], last_word: str, nodes: tuple[NodeId, ...]) -> tuple[str, ...]:
+    """Return what can follow the complete `words` of a pattern about a suspicion or a rumor."""
+    match words:
+        case [] if last_word:
+            return nodes
+        case [subject] if subject in nodes:
+            return "suspected", "cleared"
+        case [subject, "suspected" | "cleared"]:
+            return tuple(f"by {node}" for node in nodes if node != subject)
+        case [subject, "suspected" | "cleared", "by"]:
+            return tuple(node for node in nodes if node != subject)
+        case ["rumor" | "rumour"]:
+            return tuple(f"at {node}" for node in nodes)
+        case ["rumor" | "rumour", "at"]:
+            return nodes
+    return ()
 
 
 def complete_pattern(text: str) -> tuple[str, ...]:
