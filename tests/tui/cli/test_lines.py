@@ -96,6 +96,13 @@ async def test_observer_can_query_but_not_send_commands(capsys: pytest.CaptureFi
     ]
 
 
+async def test_phi_query_is_answered_locally(capsys: pytest.CaptureFixture[str]) -> None:
+    seat, session = seated()
+    await given(seat, "PHI  n9")
+    assert session.submitted == []
+    assert capsys.readouterr().out.startswith("Error: unknown node 'n9'.")
+
+
 async def test_stopping_the_lab_needs_two_consecutive_quits() -> None:
     seat, _ = seated()
     await given(seat, "quit", "nodes", "quit")

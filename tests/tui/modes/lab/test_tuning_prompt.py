@@ -92,6 +92,12 @@ def test_narrator_explains_a_tuning_for_a_few_seconds(values: dict[str, object],
     assert effect not in narrator.sentence(fold_all(view, [e.Heartbeat(at(now_ms + 6000), 0)]))[0]
 
 
+def test_newer_fault_replaces_the_narration_of_a_tuning() -> None:
+    tuning = tuned(1000, threshold=12.0)
+    assert narrator.has_priority(view_of([tuning]))
+    assert not narrator.has_priority(view_of([tuning, *cut(at(2000), 1, ("n2", "n3"), ("n1",))]))
+
+
 def test_rumour_keeps_the_settings_with_which_it_started() -> None:
     view = spread(view_of([tuned(100, fanout=1, interval_us=500 * MS)]), {1: [("n1", "n3")]})
     view = fold_all(view, [tuned(5000, fanout=5)])

@@ -340,6 +340,8 @@ def _recently_tuned(view: ClusterView) -> Sentence | None:
     """Report a change of the gossip or failure detector settings, and its effect, for a few seconds."""
     if len(view.tunings) < 2 or view.now_us - view.tunings[-1].since_us >= TUNING_SHOWN_FOR_US:
         return None
+    if any(active.fault.at_us > view.tunings[-1].since_us for active in view.faults.values()):
+        return None  # the newer fault matters more
     before = view.tunings[-2].tuning
     after = view.tunings[-1].tuning
     fields = before.changed_fields(after)

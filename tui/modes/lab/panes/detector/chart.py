@@ -170,7 +170,7 @@ def _draw_lane(
         verb = "convicts" if detector == silence.segments[-1].sample.tuning.detector else "would convict"
         texts = (f"{verb} after {after}", f"after {after}", after)
         if layout.has_captions:
-            _write_caption(canvas, axis.left + columns.start, y - 1, f"{style}+bold", texts)
+            _write_caption(canvas, axis, axis.left + columns.start, y - 1, f"{style}+bold", texts)
         else:
             _label_bar(canvas, axis, y, columns, style, texts, may_overflow=False)
 
@@ -190,9 +190,10 @@ def _label_bar(
         canvas.put(x - len(texts[-1]) - 2, y, f" {texts[-1]} ", f"{style}+bold")
 
 
-def _write_caption(canvas: Canvas, x: int, y: int, style: str, texts: Sequence[str]) -> None:
-    """Write the first of `texts` that has free space at (x, y)."""
-    fitting = (text for text in texts if x + len(text) < canvas.width and canvas.is_blank(x, y, len(text) + 1))
+def _write_caption(canvas: Canvas, axis: TimeAxis, x: int, y: int, style: str, texts: Sequence[str]) -> None:
+    """Write the first of `texts` that has free space at (x, y). Only the last one may extend beyond the time axis."""
+    candidates = [*(text for text in texts if x + len(text) <= axis.left + axis.columns + 1), texts[-1]]
+    fitting = (text for text in candidates if canvas.is_blank(x, y, len(text) + 1))
     canvas.put(x, y, next(fitting, ""), style)
 
 

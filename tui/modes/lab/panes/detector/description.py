@@ -56,6 +56,8 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
         cause = f"{pair.peer} is {state} and has been silent for {length}."
     else:
         cause = f"{pair.peer} was {state} and silent for {length}."
+    if outage is None and silence.segments[-1].sample.tuning.detector in silence.convictions:
+        cause = f"False suspicion: {cause}"
     convicted = sorted(silence.convictions.items(), key=lambda item: item[1].silence_us)
     if not convicted:
         return f"{cause} No detector on {pair.observer} {'has convicted it yet' if is_ongoing else 'convicted it'}."

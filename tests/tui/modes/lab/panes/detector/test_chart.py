@@ -65,6 +65,11 @@ def test_period_without_the_observer_is_hatched() -> None:
     assert line_with(chart.rows(view_of(events), UI, WIDTH, 16), "cassandra").count("╱") == 10
 
 
+def test_conviction_of_a_running_peer_is_called_a_false_suspicion() -> None:
+    view = view_of([report(1000, 100, [100]), conviction(1306), report(1500, 50, [50])])
+    assert plain_text.describe_phi_chart(view)[3].startswith("False suspicion: n2 was running and silent for 550")
+
+
 def test_plain_text_has_the_values_of_the_chart() -> None:
     assert plain_text.describe_phi_chart(paused_peer()) == [
         "n1 suspects n2: phi is 99.9 and the threshold is 8.",
