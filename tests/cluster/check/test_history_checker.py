@@ -220,7 +220,7 @@ def test_non_linearizable_objects(name: str) -> None:
     ],
 )
 def test_impossible_values_are_malformed(text: str) -> None:
-    with pytest.raises(Malformed, match="require a list"):
+    with pytest.raises(Malformed, match="expected a list"):
         kv(text)
 
 
