@@ -48,6 +48,11 @@ class BenchLab:
 
     async def until(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> None:
         """Wait until `holds(view)`. Raise `EnvironmentFailed`, naming `what`, on a timeout or if the lab stops."""
+        if not await self.wait_for(holds, what, within_s):
+            raise EnvironmentFailed(f"timed out after {within_s:g} s waiting for {what}")
+
+    async def wait_for(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> bool:
+        """Wait like `until`, but return False on a timeout."""
         try:
             async with asyncio.timeout(within_s):
                 while not holds(self.view):
@@ -56,7 +61,8 @@ class BenchLab:
                     self._view_changed.clear()
                     await self._view_changed.wait()
         except TimeoutError:
-            raise EnvironmentFailed(f"timed out after {within_s:g} s waiting for {what}") from None
+            return False
+        return True
 
     async def close(self) -> None:
         await self._session.close(end=True)

@@ -3,8 +3,15 @@
 from __future__ import annotations
 
 import re
+from typing import Any, Final
 
 import click
+
+from cluster.commands.quantities import read_percent
+
+LIST_ITEMS_MAX: Final = 20
+# Above this, gossip takes hundreds of rounds to deliver anything.
+LOSS_MAX: Final = 0.75
 
 
 class Size(click.ParamType[tuple[int, int]]):
@@ -33,3 +40,34 @@ class Numbers(click.ParamType[tuple[int, ...]]):
         if not all(re.fullmatch(r"[1-9]\d{0,4}", part) for part in parts):
             self.fail(f"{value!r} is not a list of numbers such as 1,16,64", param, ctx)
         return tuple(int(part) for part in parts)
+
+
+class ListOf(click.ParamType[tuple[Any, ...]]):
+    """A comma-separated list of values of another type, without duplicates."""
+
+    name = "list"
+
+    def __init__(self, item_type: click.ParamType[Any]) -> None:
+        self._item_type = item_type
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> tuple[Any, ...]:
+        if isinstance(value, tuple):
+            return value
+        parts = str(value).split(",")
+        if len(parts) > LIST_ITEMS_MAX:
+            self.fail(f"a list has at most {LIST_ITEMS_MAX} values, not {len(parts)}", param, ctx)
+        return tuple(dict.fromkeys(self._item_type.convert(part.strip(), param, ctx) for part in parts))
+
+
+class LossRate(click.ParamType[float]):
+    """A percentage of lost messages such as `30%`, converted to a probability. The percent sign is optional."""
+
+    name = "percent"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        if isinstance(value, float):
+            return value
+        rate = read_percent(f"{str(value).rstrip('% ')}%")
+        if rate is None or rate > LOSS_MAX:
+            self.fail(f"{value!r} is not a percentage from 0% to {LOSS_MAX:.0%}", param, ctx)
+        return rate

@@ -1,0 +1,1 @@
+"""The parts of `bench detect`: simulated trials, the evaluation of detector settings, and the plot."""

@@ -1,0 +1,84 @@
+"""Evaluates many failure detector settings on one recording of heartbeat arrivals.
+
+A detector's verdict depends only on the length of a silence and on the statistics of the arrival window, and the window
+does not depend on the detector or its threshold. Each silence is therefore recorded once, with those statistics.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import NamedTuple
+
+from cluster.core.detect.phi import silence_limit_us
+from cluster.core.detect.window import ArrivalWindow
+from cluster.core.policy import DetectPolicy
+from cluster.core.types import Micros, NodeId
+
+
+class Silence(NamedTuple):
+    """A period in which an observer received no heartbeat of a peer, and the window's statistics during it."""
+
+    length_us: Micros
+    mean_us: Micros
+    deviation_us: Micros
+
+
+class SilenceRecorder:
+    """Tracks the heartbeats that one observer receives, with the same rules as `FailureDetector`."""
+
+    def __init__(self, policy: DetectPolicy) -> None:
+        self._policy = policy
+        self._windows: dict[NodeId, ArrivalWindow] = {}
+        self._arrivals_us: dict[NodeId, Micros] = {}
+        self._resumed_us: Micros | None = None
+
+    def record_heartbeat(self, peer: NodeId, now_us: Micros) -> Silence | None:
+        """Record a heartbeat, and return the part of the silence before it in which the observer could convict."""
+        silence = None
+        if peer in self._windows:
+            resumed_us = self._resumed_us
+            if resumed_us is not None and now_us < resumed_us + self._policy.local_pause_us:
+                silence = self.silence_at(peer, resumed_us)  # convictions have been suspended since then
+            else:
+                silence = self.silence_at(peer, now_us)
+            self._windows[peer].add(now_us - self._arrivals_us[peer])
+        else:
+            self._windows[peer] = ArrivalWindow(self._policy.window, self._policy.first_estimate_us)
+        self._arrivals_us[peer] = now_us
+        return silence
+
+    def record_local_pause(self, duration_us: Micros, resumed_us: Micros) -> None:
+        """Discount a pause of the observer itself."""
+        self._arrivals_us = {peer: arrival_us + duration_us for peer, arrival_us in self._arrivals_us.items()}
+        self._resumed_us = resumed_us
+
+    def silence_at(self, peer: NodeId, at_us: Micros) -> Silence:
+        """Return the silence from the last heartbeat until `at_us`. It is negative if the heartbeat arrived later."""
+        window = self._windows[peer]
+        return Silence(at_us - self._arrivals_us[peer], window.mean_us, window.std_us)
+
+
+def limit_us(silence: Silence, policy: DetectPolicy) -> Micros:
+    """Return the length at which the policy's detector convicts, given the statistics of `silence`."""
+    return silence_limit_us(
+        policy.decider,
+        policy.threshold,
+        silence.mean_us,
+        max(silence.deviation_us, policy.std_floor_us),
+        policy.acceptable_pause_us,
+        policy.timeout_us,
+    )
+
+
+def count_convictions(silences: Sequence[Silence], policies: Iterable[DetectPolicy]) -> list[int]:
+    """Count the silences that each policy convicts. Each policy must be at least as tolerant as the one before it."""
+    counts = []
+    for policy in policies:
+        silences = [silence for silence in silences if silence.length_us >= limit_us(silence, policy)]
+        counts.append(len(silences))
+    return counts
+
+
+def detection_times_us(at_crashes: Iterable[Silence], policy: DetectPolicy) -> list[Micros]:
+    """Return the time from each crash to its conviction, given each observer's silence at the moment of the crash."""
+    return [max(0, limit_us(silence, policy) - silence.length_us) for silence in at_crashes]

@@ -1,0 +1,86 @@
+"""The cases and results of `bench gossip`, and the expected number of rounds for each case."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from statistics import fmean
+from typing import Final, NamedTuple
+
+import msgspec
+
+# A trial that takes this many times the expected rounds is stopped, and recorded as that limit.
+_LIMIT_FACTOR: Final = 10
+_LIMIT_ROUNDS_MIN: Final = 20
+
+
+class Case(NamedTuple):
+    """One combination of cluster size, fan-out and message loss probability."""
+
+    nodes: int
+    fanout: int
+    loss: float
+
+    def expected_rounds(self) -> float:
+        """Return the mean rounds for a rumor to reach every node, by the simple epidemic model.
+
+        Each node starts `fanout` exchanges per round, at independent times. An exchange pulls the rumor if two messages
+        arrive (SYN, ACK), and pushes it if three do (SYN, ACK, ACK2). While i of N nodes have the rumor, it reaches
+        another at the rate `rate` · i · (N − i) / (N − 1). The result is the sum of the mean waiting times.
+        """
+        delivery = 1 - self.loss
+        rate = min(self.fanout, self.nodes - 1) * (delivery**2 + delivery**3)
+        return sum((self.nodes - 1) / (rate * informed * (self.nodes - informed)) for informed in range(1, self.nodes))
+
+    def limit_rounds(self) -> float:
+        """Return the number of rounds after which a trial is stopped."""
+        return max(_LIMIT_ROUNDS_MIN, _LIMIT_FACTOR * self.expected_rounds())
+
+
+class Spread(NamedTuple):
+    """The spread of one rumor, from its start until the last node received it.
+
+    Attributes:
+        rounds: The elapsed time, in gossip intervals.
+        bytes_sent: The size of all gossip datagrams that were sent in that time, including heartbeats and lost ones.
+        wall_s: The real time that the trial took.
+    """
+
+    rounds: float
+    bytes_sent: int
+    wall_s: float
+    timed_out: bool
+
+
+class CaseResult(msgspec.Struct, frozen=True):
+    """The summary of all trials of one case. `where` is "live" or "simulated"; `ratio` is mean over expected rounds."""
+
+    where: str
+    nodes: int
+    fanout: int
+    loss: float
+    trials: int
+    timed_out: int
+    rounds_mean: float
+    rounds_max: float
+    rounds_expected: float
+    ratio: float
+    bytes_mean: int
+    wall_s_max: float
+
+
+def summarize_case(where: str, case: Case, spreads: Sequence[Spread]) -> CaseResult:
+    rounds_mean = fmean(spread.rounds for spread in spreads)
+    return CaseResult(
+        where=where,
+        nodes=case.nodes,
+        fanout=case.fanout,
+        loss=case.loss,
+        trials=len(spreads),
+        timed_out=sum(spread.timed_out for spread in spreads),
+        rounds_mean=round(rounds_mean, 2),
+        rounds_max=round(max(spread.rounds for spread in spreads), 2),
+        rounds_expected=round(case.expected_rounds(), 2),
+        ratio=round(rounds_mean / case.expected_rounds(), 2),
+        bytes_mean=round(fmean(spread.bytes_sent for spread in spreads)),
+        wall_s_max=round(max(spread.wall_s for spread in spreads), 2),
+    )

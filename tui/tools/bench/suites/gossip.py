@@ -1,0 +1,131 @@
+"""Gossip convergence: rounds and bytes for a rumor to reach every node.
+
+Runs on real processes and in simulation, for each cluster size, fan-out and loss rate, and compares the rounds with the
+simple epidemic model. A round is one gossip interval. Bytes include all gossip traffic while the rumor spreads.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import resource
+from collections.abc import Sequence
+from typing import Final
+
+import click
+import msgspec
+
+from cluster.commands.quantities import write_percent
+from cluster.core.types import NODES_MAX
+from cluster.node.process import loop_factory
+from cluster.runtime.platform import max_rss_bytes
+from tui.tools.bench.gossip.live import measure_live
+from tui.tools.bench.gossip.results import Case, CaseResult
+from tui.tools.bench.gossip.simulated import measure_simulated
+from tui.tools.bench.parameters import ListOf, LossRate
+from tui.tools.bench.report import Progress, Report, Target, table
+
+SIMULATED_NODES_MAX: Final = 1_000
+FANOUT_MAX: Final = 10
+RATIO_MAX: Final = 1.5
+TRIAL_S_MAX: Final = 60
+MEMORY_MB_MAX: Final = 2_000
+# By default, a case has as many trials as fit in these budgets, in nodes. Large clusters vary less between trials.
+_TRIAL_BUDGETS: Final = {"live": 200, "simulated": 1_000}
+
+PARAMETERS: list[click.Parameter] = [
+    click.Option(
+        ["--live-nodes"],
+        type=ListOf(click.IntRange(2, NODES_MAX)),
+        default="10,50",
+        show_default=True,
+        help="Sizes of the real clusters.",
+    ),
+    click.Option(
+        ["--simulated-nodes"],
+        type=ListOf(click.IntRange(2, SIMULATED_NODES_MAX)),
+        default="10,50,200,1000",
+        show_default=True,
+        help="Sizes of the simulated clusters.",
+    ),
+    click.Option(
+        ["--fanout"],
+        type=ListOf(click.IntRange(1, FANOUT_MAX)),
+        default="1,3",
+        show_default=True,
+        help="Peers contacted per round.",
+    ),
+    click.Option(["--loss"], type=ListOf(LossRate()), default="0%,25%,50%", show_default=True, help="Message loss."),
+    click.Option(
+        ["--trials"], type=click.IntRange(1, 1_000), help="Rumors per case. Default: fewer for larger clusters."
+    ),
+    click.Option(
+        ["--where"],
+        type=click.Choice(["both", "live", "simulated"]),
+        default="both",
+        show_default=True,
+        help="Run on real processes, in simulation, or both.",
+    ),
+    click.Option(["--seed"], type=click.IntRange(0, 2**32), default=1, show_default=True, help="Random seed."),
+]
+
+
+def measure(
+    tell: Progress,
+    *,
+    live_nodes: Sequence[int],
+    simulated_nodes: Sequence[int],
+    fanout: Sequence[int],
+    loss: Sequence[float],
+    trials: int | None,
+    where: str,
+    seed: int,
+) -> Report:
+    """Measure every combination of size, fan-out and loss, on real nodes first."""
+
+    def cases_of(nodes: int) -> list[Case]:
+        return [Case(nodes, peers, rate) for peers in fanout for rate in loss]
+
+    results: list[CaseResult] = []
+    for nodes in live_nodes if where != "simulated" else ():
+        with asyncio.Runner(loop_factory=loop_factory()) as runner:
+            results += runner.run(measure_live(tell, cases_of(nodes), trials or _TRIAL_BUDGETS["live"] // nodes, seed))
+    for nodes in simulated_nodes if where != "live" else ():
+        results += measure_simulated(tell, cases_of(nodes), trials or _TRIAL_BUDGETS["simulated"] // nodes, seed)
+    return build_report(results, round(max_rss_bytes(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss) / 1e6))
+
+
+def build_report(results: Sequence[CaseResult], memory_mb: int) -> Report:
+    """Build a table for real nodes and one for simulated nodes. `memory_mb` is the peak memory of this process."""
+    lines: list[str] = []
+    targets: list[Target] = []
+    for where, title in (("live", "Real processes"), ("simulated", "Simulation")):
+        selected = [result for result in results if result.where == where]
+        if not selected:
+            continue
+        lines.append(f"{title}: rounds and traffic until a rumor reaches every node")
+        heading = ("nodes", "fan-out", "loss", "trials", "mean", "max", "theory", "mean / theory", "kB sent")
+        lines += table(heading, [_format_row(result) for result in selected])
+        if timed_out := sum(result.timed_out for result in selected):
+            lines.append(f"  Trials that timed out, and count as their time limit: {timed_out}")
+        lines.append("")
+        worst_ratio = max(result.ratio for result in selected)
+        targets.append(Target(f"{where}: highest mean rounds / theory", RATIO_MAX, worst_ratio, "×"))
+        if where == "simulated":
+            slowest_s = max(result.wall_s_max for result in selected)
+            targets.append(Target("simulated: longest time to simulate one rumor", TRIAL_S_MAX, slowest_s, "s"))
+            targets.append(Target("simulated: peak memory", MEMORY_MB_MAX, memory_mb, "MB"))
+    return Report({"cases": msgspec.to_builtins(results), "memory_mb": memory_mb}, tuple(lines), tuple(targets))
+
+
+def _format_row(result: CaseResult) -> tuple[str, ...]:
+    return (
+        str(result.nodes),
+        str(result.fanout),
+        write_percent(result.loss),
+        str(result.trials),
+        f"{result.rounds_mean:.1f}",
+        f"{result.rounds_max:.1f}",
+        f"{result.rounds_expected:.1f}",
+        f"{result.ratio:.2f}×",
+        f"{result.bytes_mean / 1e3:,.0f}",
+    )
