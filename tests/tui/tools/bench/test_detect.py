@@ -116,7 +116,12 @@ def test_json_report_recommends_a_valid_tune_command(capsys):
     document = json.loads(capsys.readouterr().out)
     [condition] = document["conditions"]
     assert (document["settings"]["fanout"], condition["loss"]) == (2, 0.4)
-    assert Counter(each["detector"] for each in condition["results"]) == dict(akka=3, normal=3, cassandra=3, timeout=7)
+    assert Counter(each["detector"] for each in condition["results"]) == {
+        "akka": 3,
+        "normal": 3,
+        "cassandra": 3,
+        "timeout": 7,
+    }
     (_, detector), (_, value) = parse(condition["recommended"]).changes
     [chosen] = [each for each in condition["results"] if (each["detector"], each["value"]) == (detector, value)]
     assert chosen["false_positives"] == 0

@@ -34,10 +34,7 @@ async def measure_live(tell: Progress, cases: Sequence[Case], trials: int, seed:
             await lab.until(_have_all_nodes_reported, "all nodes to start", _WITHIN_S)
             for case in cases:
                 tell(f"live: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
-                await lab.submit("heal")
-                await lab.submit(f"tune fanout {case.fanout}")
-                if case.loss:
-                    await lab.submit(f"loss all {write_percent(case.loss)}")
+                await _apply_case(lab, case)
                 await asyncio.sleep(_SETTLE_ROUNDS * interval_us / SECOND)
                 results.append(summarize_case("live", case, await _run_trials(lab, case, trials, interval_us, rng)))
         finally:
@@ -47,6 +44,19 @@ async def measure_live(tell: Progress, cases: Sequence[Case], trials: int, seed:
 
 def _have_all_nodes_reported(view: ClusterView) -> bool:
     return bool(view.nodes) and all(node.state is not None for node in view.nodes.values())
+
+
+async def _apply_case(lab: BenchLab, case: Case) -> None:
+    """Set the fan-out and the message loss, and wait until the lab reports both."""
+
+    def is_applied(view: ClusterView) -> bool:
+        return view.tuning is not None and view.tuning.fanout == case.fanout and bool(view.faults) == bool(case.loss)
+
+    await lab.submit("heal")
+    await lab.submit(f"tune fanout {case.fanout}")
+    if case.loss:
+        await lab.submit(f"loss all {write_percent(case.loss)}")
+    await lab.until(is_applied, "the new fan-out and message loss", _WITHIN_S)
 
 
 async def _run_trials(lab: BenchLab, case: Case, trials: int, interval_us: Micros, rng: random.Random) -> list[Spread]:
