@@ -27,19 +27,19 @@ from cluster.text.input_files import read_input
 from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
 from scenarios.card.model import IncidentSpec, parse_spec, resolve_settings
-from scenarios.model import Metamorphic
-from scenarios.records import Judgement, Params, Records
-from scenarios.seed_rows import ReportRow, rows
+from scenarios.model import MetamorphicCase
+from scenarios.records import OracleResult, Records, RunParams
+from scenarios.seed_rows import ReportRow, load_report_rows
 
 _HERE = Path(__file__).parent
-FILE = "incident.toml"
+SPEC_FILE = "incident.toml"
 _SPEC_CACHE_SIZE = 256
 
 
-class Play(Protocol):
+class WorkloadModule(Protocol):
     """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases."""
 
-    METAMORPHIC: tuple[Metamorphic, ...]
+    METAMORPHIC: tuple[MetamorphicCase, ...]
 
     def workload(self, rng: random.Random) -> list[dict[str, Any]]: ...
 
@@ -47,7 +47,7 @@ class Play(Protocol):
 class Oracle(Protocol):
     """An incident's `oracle.py`: finds the violations in a run's records and checks that the failure was exercised."""
 
-    def judge(self, records: Records, params: Params) -> Judgement: ...
+    def judge(self, records: Records, params: RunParams) -> OracleResult: ...
 
 
 class Incident(msgspec.Struct, frozen=True):
@@ -59,12 +59,12 @@ class Incident(msgspec.Struct, frozen=True):
         oracle: The module that finds violations in the records.
     """
 
-    card: IncidentSpec
-    play: Play
+    spec: IncidentSpec
+    workload_module: WorkloadModule
     oracle: Oracle
 
 
-class Entry(msgspec.Struct, frozen=True):
+class CatalogEntry(msgspec.Struct, frozen=True):
     """One row of the incident list.
 
     Attributes:
@@ -73,12 +73,12 @@ class Entry(msgspec.Struct, frozen=True):
     """
 
     row: ReportRow
-    card: IncidentSpec | None
-    wrong: str = ""
+    spec: IncidentSpec | None
+    error: str = ""
 
     @property
     def title(self) -> str:
-        return self.card.scenario.title if self.card is not None else self.row.seed.issue
+        return self.spec.scenario.title if self.spec is not None else self.row.report.issue
 
 
 class SpecScan(msgspec.Struct, frozen=True):
@@ -89,33 +89,33 @@ class SpecScan(msgspec.Struct, frozen=True):
         errors: A one-line error for each invalid spec, by directory name.
     """
 
-    cards: tuple[IncidentSpec, ...]
-    wrong: dict[str, str]
+    specs: tuple[IncidentSpec, ...]
+    errors: dict[str, str]
 
 
-def entries(scan: SpecScan | None = None) -> list[Entry]:
+def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
     """Return an entry for every row of `seed.toml`, in order, whether or not its incident is implemented."""
-    scan = scan or read_all()
-    return [_entry(row, scan) for row in rows()]
+    scan = scan or scan_specs()
+    return [_entry(row, scan) for row in load_report_rows()]
 
 
-def _entry(row: ReportRow, scan: SpecScan) -> Entry:
-    return Entry(
+def _entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
+    return CatalogEntry(
         row,
-        next((spec for spec in scan.cards if spec.slug == row.slug), None),
-        scan.wrong.get(_directory_name(row.slug), ""),
+        next((spec for spec in scan.specs if spec.slug == row.slug), None),
+        scan.errors.get(_directory_name(row.slug), ""),
     )
 
 
 def errors_of_unlisted(scan: SpecScan) -> list[str]:
     """Return the errors of invalid specs whose directory matches no row of `seed.toml`."""
-    reported = {_directory_name(row.slug) for row in rows()}
-    return [error for folder, error in scan.wrong.items() if folder not in reported]
+    reported = {_directory_name(row.slug) for row in load_report_rows()}
+    return [error for folder, error in scan.errors.items() if folder not in reported]
 
 
-def entry(slug: str) -> Entry:
+def find_entry(slug: str) -> CatalogEntry:
     """Return one incident's entry. Raise `UsageError` for an unknown slug."""
-    rows_by_slug = {row.slug: row for row in rows()}
+    rows_by_slug = {row.slug: row for row in load_report_rows()}
     if slug not in rows_by_slug:
         raise UsageError(
             f"unknown incident {slug!r}{did_you_mean(slug, rows_by_slug)} (faultline incidents lists them)"
@@ -127,13 +127,13 @@ def entry(slug: str) -> Entry:
 
 def load_specs() -> list[IncidentSpec]:
     """Return all specs, ordered by incident number. Raise `UsageError` if any is invalid."""
-    scan = read_all()
-    for error in scan.wrong.values():
+    scan = scan_specs()
+    for error in scan.errors.values():
         raise UsageError(error)
-    return list(scan.cards)
+    return list(scan.specs)
 
 
-def read_all() -> SpecScan:
+def scan_specs() -> SpecScan:
     """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
     return _read_files(_spec_files())
 
@@ -169,15 +169,15 @@ def _parse_cached(text: str, file: str) -> IncidentSpec:
     return parse_spec(text, file)
 
 
-def load(slug: str) -> Incident:
+def load_incident(slug: str) -> Incident:
     """Load an incident's spec, workload and oracle. Raise `UsageError` if it is unknown or any part is invalid."""
-    listed = entry(slug)
-    if listed.wrong:
-        raise UsageError(listed.wrong)
-    if (spec := listed.card) is None:
+    listed = find_entry(slug)
+    if listed.error:
+        raise UsageError(listed.error)
+    if (spec := listed.spec) is None:
         raise UsageError(f"{slug} is not implemented yet (run `faultline show {slug}` to read its original report)")
     module = _package_name(slug)
-    play = cast(Play, _import_incident_module(f"{module}.play", ("METAMORPHIC", "workload")))
+    play = cast(WorkloadModule, _import_incident_module(f"{module}.play", ("METAMORPHIC", "workload")))
     oracle = cast(Oracle, _import_incident_module(f"{module}.oracle", ("judge",)))
     for case in play.METAMORPHIC:
         resolve_settings(spec, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
@@ -221,7 +221,7 @@ def incident_file(slug: str, name: str) -> Path:
 
 
 def _spec_files() -> Iterator[Path]:
-    return (file for file in sorted(_HERE.glob(f"*/*/{FILE}")) if file.is_file())
+    return (file for file in sorted(_HERE.glob(f"*/*/{SPEC_FILE}")) if file.is_file())
 
 
 def _directory_name(slug: str) -> str:

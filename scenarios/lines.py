@@ -24,7 +24,7 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.runtime.platform import sync_data
 from cluster.workload.run_clock import has_lab_clock, now_us
 
-GENESIS = "0" * 64  # the "previous hash" of a ledger's first line
+GENESIS_HASH = "0" * 64  # the "previous hash" of a ledger's first line
 LINE_BYTES_MAX = 256 * 1024  # fits the disk dump of one store node that also holds other nodes' data
 _encoder = msgspec.json.Encoder(order="deterministic")
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 from typing import Literal
 
 from scenarios.card.model import Variant
-from scenarios.card.parts import Part
+from scenarios.card.parts import SpecTable
 
 
-class Metamorphic(Part, frozen=True, kw_only=True):
+class MetamorphicCase(SpecTable, frozen=True, kw_only=True):
     """One case in an incident's `play.py`.
 
     Attributes:
@@ -27,4 +27,4 @@ class Metamorphic(Part, frozen=True, kw_only=True):
     expect: Literal["PASS", "FAIL"]
     why: str
     base: Variant = "broken"
-    min_v: int = 0
+    min_violations: int = 0

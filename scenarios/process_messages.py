@@ -15,7 +15,7 @@ from cluster.net.framing import Codec
 from scenarios.card.links import LinkRule
 
 
-class Start(msgspec.Struct, frozen=True):
+class ProcessConfig(msgspec.Struct, frozen=True):
     """A process's startup configuration.
 
     Attributes:
@@ -28,18 +28,18 @@ class Start(msgspec.Struct, frozen=True):
     name: str
     app: str  # "kit.payd": the module under `scenarios`, whose `main(process)` runs
     args: dict[str, Any]
-    toggles: dict[str, str]  # the settings at startup; `ChangeSetting` delivers later changes
+    settings: dict[str, str]  # the settings at startup; `ChangeSetting` delivers later changes
     seed: int
-    control: str
-    records: str
-    work: str
+    control_socket: str
+    records_dir: str
+    work_dir: str
     backends: dict[str, tuple[str, ...]]  # name -> URLs
     key_prefix: str
     clock: str = ""  # the shared memory page of the run's clock, if the run can be frozen
     routes: dict[str, str] = {}  # process -> the socket that reaches it, if that is not its own
 
 
-class Go(msgspec.Struct, frozen=True, array_like=True, tag="go"):
+class StartWorkload(msgspec.Struct, frozen=True, array_like=True, tag="go"):
     """Start the workload: all processes are up and all failpoints are armed."""
 
 
@@ -61,30 +61,30 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
     step: int = 0
     ms: float = 0.0
     field: str = ""
-    left: dict[str, int] = {}
+    hits_left: dict[str, int] = {}
 
 
-class Route(msgspec.Struct, frozen=True, array_like=True, tag="route"):
+class SetLinkRules(msgspec.Struct, frozen=True, array_like=True, tag="route"):
     """Replace a proxy's link rules. Each rule covers one direction; a direction without one is healthy."""
 
     version: int
     rules: tuple[LinkRule, ...]
 
 
-class Set(msgspec.Struct, frozen=True, array_like=True, tag="set"):
+class ChangeSetting(msgspec.Struct, frozen=True, array_like=True, tag="set"):
     """Change a live setting. Every process receives it, and ignores settings that it does not use."""
 
-    toggle: str
+    setting: str
     value: str
 
 
-class Skew(msgspec.Struct, frozen=True, array_like=True, tag="skew"):
+class SetSkew(msgspec.Struct, frozen=True, array_like=True, tag="skew"):
     """Set the offset of the process's wall clock from true time."""
 
     skew_ms: float
 
 
-class Type(msgspec.Struct, frozen=True, array_like=True, tag="type"):
+class TypeText(msgspec.Struct, frozen=True, array_like=True, tag="type"):
     """Insert text that the user typed into an editor process."""
 
     text: str
@@ -120,7 +120,7 @@ class Traced(msgspec.Struct, frozen=True, array_like=True, tag="traced"):
     event: str
 
 
-class Acting(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
+class FailpointFired(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
     """Reports that an armed failpoint is performing its action. `value` is the hit's value of `Arm.field`."""
 
     name: str
@@ -128,21 +128,21 @@ class Acting(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
     value: str = ""
 
 
-class Routed(msgspec.Struct, frozen=True, array_like=True, tag="routed"):
+class RulesApplied(msgspec.Struct, frozen=True, array_like=True, tag="routed"):
     """Acknowledges that a proxy has applied this version of its rules."""
 
     name: str
     version: int
 
 
-class Skewed(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
+class SkewApplied(msgspec.Struct, frozen=True, array_like=True, tag="skewed"):
     """Acknowledges that the process has applied a clock offset."""
 
     name: str
     skew_ms: float
 
 
-class Caught(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
+class ResponseIntercepted(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
     """Reports that a proxy dropped or held a response that matches the fault `step`."""
 
     name: str
@@ -156,10 +156,10 @@ class Done(msgspec.Struct, frozen=True, array_like=True, tag="done"):
     name: str
 
 
-RunnerMessage = Go | Arm | Route | Set | Skew | Type | Finish  # runner to process
+RunnerMessage = StartWorkload | Arm | SetLinkRules | ChangeSetting | SetSkew | TypeText | Finish  # runner to process
 
 
-class Unwritten(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
+class RecordLost(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
     """Reports that the process could not write a record, so the run cannot be checked."""
 
     name: str
@@ -167,6 +167,17 @@ class Unwritten(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
 
 
 # Process to runner.
-ProcessMessage = Hello | Armed | Ready | Traced | Acting | Routed | Skewed | Caught | Done | Unwritten
+ProcessMessage = (
+    Hello
+    | Armed
+    | Ready
+    | Traced
+    | FailpointFired
+    | RulesApplied
+    | SkewApplied
+    | ResponseIntercepted
+    | Done
+    | RecordLost
+)
 RUNNER_CODEC: Codec[RunnerMessage] = Codec(RunnerMessage)
 PROCESS_CODEC: Codec[ProcessMessage] = Codec(ProcessMessage)

@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import Mechanism, SeedRow
+from scenarios.card.model import Mechanism, OriginalReport
 
 FILE = Path(__file__).with_name("seed.toml")
 
@@ -32,7 +32,7 @@ class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     slug: str
     family: str
     mechanism: Mechanism
-    seed: SeedRow
+    report: OriginalReport = msgspec.field(name="seed")
 
 
 class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -40,7 +40,7 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 @cache
-def rows() -> tuple[ReportRow, ...]:
+def load_report_rows() -> tuple[ReportRow, ...]:
     """Return all rows, ordered by incident number. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _File).incident

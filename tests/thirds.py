@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from tests.workers import WAITING_WORKERS
 
 # Runs per incident besides its metamorphic cases: both variants, no faults, no workload, and one with an extra fault.
@@ -32,6 +32,10 @@ def assign_thirds() -> dict[str, int]:
 
 def _duration_s(slug: str) -> float:
     """Estimate the wall time of an incident's slow tests. Runs overlap, unless the incident must run alone."""
-    incident = load(slug)
-    scenario = incident.card.scenario
-    return scenario.duration_s * (RUNS + len(incident.play.METAMORPHIC)) / (1 if scenario.alone else WAITING_WORKERS)
+    incident = load_incident(slug)
+    scenario = incident.spec.scenario
+    return (
+        scenario.duration_s
+        * (RUNS + len(incident.workload_module.METAMORPHIC))
+        / (1 if scenario.must_run_alone else WAITING_WORKERS)
+    )

@@ -88,7 +88,7 @@ def kind(test: str) -> Kind:
 
 @cache
 def _alone() -> tuple[str, ...]:
-    return tuple(card.slug for card in load_specs() if card.scenario.alone)
+    return tuple(card.slug for card in load_specs() if card.scenario.must_run_alone)
 
 
 class ByKind(LoadScheduling):

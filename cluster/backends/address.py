@@ -48,7 +48,7 @@ class UrlFormat(msgspec.Struct, frozen=True):
 
     display_name: str
     plain_scheme: str
-    secure: str
+    tls_scheme: str
     port: int
     tls_port: int
     file_options: dict[str, str]
@@ -59,7 +59,7 @@ class UrlFormat(msgspec.Struct, frozen=True):
 
     @property
     def schemes(self) -> tuple[str, ...]:
-        return tuple(filter(None, (self.plain_scheme, self.secure, self.socket_scheme)))
+        return tuple(filter(None, (self.plain_scheme, self.tls_scheme, self.socket_scheme)))
 
     def __str__(self) -> str:
         return f"{self.plain_scheme}://HOST:{self.port}"
@@ -178,7 +178,7 @@ def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, sa
         raise UsageError(f"missing host: expected {url_format}")
     port = match[3]
     if port is None:
-        port = str(url_format.tls_port if common.scheme == url_format.secure else url_format.port)
+        port = str(url_format.tls_port if common.scheme == url_format.tls_scheme else url_format.port)
     if not port:
         raise UsageError(f"missing port after {host}: expected {url_format}")
     if not (port.isascii() and port.isdecimal() and 0 < int(port) < 65_536):
@@ -217,8 +217,10 @@ def _parse_options(url_format: UrlFormat, scheme: str, query: str) -> dict[str, 
 
 def _check_tls_file(url_format: UrlFormat, scheme: str, name: str, value: str) -> str:
     """Validate a TLS file option, and return an absolute path: a run's processes have another working directory."""
-    if scheme != url_format.secure:
-        raise UsageError(f"{name} requires TLS: expected {url_format.secure}://HOST:{url_format.tls_port}?{name}=FILE")
+    if scheme != url_format.tls_scheme:
+        raise UsageError(
+            f"{name} requires TLS: expected {url_format.tls_scheme}://HOST:{url_format.tls_port}?{name}=FILE"
+        )
     path = Path(value)
     with suppress(RuntimeError):  # `~` with an unknown user; reported below as a missing file
         path = path.expanduser()

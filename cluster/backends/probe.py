@@ -33,7 +33,7 @@ class ProbeRequest(msgspec.Struct, frozen=True):
 
     kind: str
     urls: tuple[str, ...]
-    enough: int
+    min_usable: int
 
 
 class ProbeResult(msgspec.Struct, frozen=True):
@@ -44,8 +44,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
         min_ttl_ms: The servers' minimum lease TTL in milliseconds, or 0 if there is none.
     """
 
-    refused: str = ""
-    least_ms: int = 0
+    error: str = ""
+    min_ttl_ms: int = 0
 
 
 def probe_backends(requests: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
@@ -92,25 +92,27 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
             return ProbeResult(f"{address.endpoint}: {reason}")
         try:
             async with asyncio.timeout(CHECK_TIMEOUT_S):
-                return ProbeResult(least_ms=await check(address.url))
+                return ProbeResult(min_ttl_ms=await check(address.url))
         except TimeoutError:
             return ProbeResult(
                 f"{address.endpoint}: connected, but received no valid response within {CHECK_TIMEOUT_S:g} s"
             )
         except (EnvironmentFailed, UsageError) as error:
             if address.scheme == url_format.plain_scheme and await speaks_tls(address):
-                return ProbeResult(f"{address.endpoint}: the server requires TLS: use {url_format.secure}://HOST:PORT")
+                return ProbeResult(
+                    f"{address.endpoint}: the server requires TLS: use {url_format.tls_scheme}://HOST:PORT"
+                )
             return ProbeResult(str(error) if address.endpoint in str(error) else f"{address.endpoint}: {error}")
 
     results = await asyncio.gather(*map(check_server, request.urls))
-    failed = [result.refused for result in results if result.refused]
-    if len(results) - len(failed) < request.enough:
+    failed = [result.error for result in results if result.error]
+    if len(results) - len(failed) < request.min_usable:
         return ProbeResult("; ".join(dict.fromkeys(failed)))
-    return ProbeResult(least_ms=max(result.least_ms for result in results))
+    return ProbeResult(min_ttl_ms=max(result.min_ttl_ms for result in results))
 
 
 async def _diagnose_connection(url_format: UrlFormat, address: Address) -> str:
-    if address.scheme != url_format.secure:
+    if address.scheme != url_format.tls_scheme:
         return await diagnose_connection(address)
     files = {url_format.file_options[name]: name for name in ("cacert", "cert", "key")}
     try:

@@ -22,7 +22,7 @@ class OnceCount(msgspec.Struct, frozen=True):
 
     extra: dict[str, int]
     missing: tuple[str, ...]
-    strange: tuple[str, ...]
+    unexpected: tuple[str, ...]
 
 
 def exactly_once(wanted: Iterable[str], effects: Iterable[str]) -> OnceCount:
@@ -32,7 +32,7 @@ def exactly_once(wanted: Iterable[str], effects: Iterable[str]) -> OnceCount:
     return OnceCount(
         extra={key: count - 1 for key, count in counts.items() if count > 1},
         missing=tuple(key for key in expected if key not in counts),
-        strange=tuple(key for key in counts if key not in expected),
+        unexpected=tuple(key for key in counts if key not in expected),
     )
 
 

@@ -39,8 +39,8 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from scenarios.card.parts import Part
-from scenarios.card.view import TEST, Source, read_source, source_errors
+from scenarios.card.parts import SpecTable
+from scenarios.card.view import COMPARISON, Source, parse_source, source_errors
 
 NAME = re.compile(r"[A-Z][A-Za-z]{3,29}\Z")
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
@@ -69,7 +69,7 @@ _FUNCTION_PATTERNS = {
 _MINUS = re.compile(r" (?:-|−) ")
 
 
-class Alert(Part, frozen=True, kw_only=True):
+class Alert(SpecTable, frozen=True, kw_only=True):
     """One alert rule. The module docstring describes its keys.
 
     Attributes:
@@ -78,16 +78,16 @@ class Alert(Part, frozen=True, kw_only=True):
     """
 
     name: str
-    measure: str = msgspec.field(name="is")
+    expression: str = msgspec.field(name="is")
     when: str
     lasting_s: float = 0.0
     against: str = ""
-    say: str
+    message: str = msgspec.field(name="say")
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
         """Look up the alert's baseline. Baselines are stored by expression; earlier releases stored them by name."""
-        return next((stored[key] for key in (self.measure, *self.formerly, self.name) if key in stored), None)
+        return next((stored[key] for key in (self.expression, *self.formerly, self.name) if key in stored), None)
 
 
 class Condition(msgspec.Struct, frozen=True):
@@ -107,7 +107,7 @@ class ConditionedSource(msgspec.Struct, frozen=True):
 class Term(msgspec.Struct, frozen=True):
     """One parsed function call of a metric expression, such as `count S`. `of` is S, and `others` are T and U."""
 
-    verb: str
+    function: str
     of: ConditionedSource
     field: str = ""
     by: tuple[str, ...] = ()
@@ -115,9 +115,9 @@ class Term(msgspec.Struct, frozen=True):
     after_s: float = 0.0
 
 
-def parse_terms(measure: str) -> tuple[Term, ...]:
+def parse_terms(expression: str) -> tuple[Term, ...]:
     """Parse a validated metric expression. Terms after the first are subtracted from it."""
-    return tuple(map(_parse_term, _MINUS.split(measure)))
+    return tuple(map(_parse_term, _MINUS.split(expression)))
 
 
 def _parse_term(text: str) -> Term:
@@ -126,7 +126,7 @@ def _parse_term(text: str) -> Term:
     groups = match.groupdict()
     by = groups.get("by") or ""
     others = tuple(
-        ConditionedSource(read_source(source_text))
+        ConditionedSource(parse_source(source_text))
         for source_text in (groups.get("other") or "").split(",")
         if source_text
     )
@@ -144,7 +144,7 @@ def _source_with_conditions(text: str) -> ConditionedSource:
     source, _, conditions = text.partition(" where ")
     found = [_CONDITION.match(condition) for condition in conditions.split(" and ") if condition]
     return ConditionedSource(
-        read_source(source),
+        parse_source(source),
         tuple(Condition(match[1], f"{'==' if match[2] == '=' else match[2]} {match[3]}") for match in found if match),
     )
 
@@ -153,21 +153,21 @@ def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator
     """Yield an alert's validation errors. `processes` includes the backend servers."""
     if not NAME.match(alert.name):
         yield f"{key}.name: expected a CamelCase name of 4 to 30 letters, such as DuplicateCharges, not {alert.name!r}"
-    yield from measure_errors(f"{key}.is", alert.measure, processes)
-    if not TEST.match(alert.when) or not re.search(r"-?[0-9.]+\Z", alert.when):
+    yield from expression_errors(f"{key}.is", alert.expression, processes)
+    if not COMPARISON.match(alert.when) or not re.search(r"-?[0-9.]+\Z", alert.when):
         yield f"{key}.when: expected a comparison with a number such as '> 1', not {alert.when!r}"
     if alert.against not in ("", "quiet"):
         yield f"{key}.against: expected 'quiet' or no value, not {alert.against!r}"
     if alert.lasting_s < 0:
         yield f"{key}.lasting_s: expected 0 or more, not {alert.lasting_s:g}"
-    for name in _PLACEHOLDER.findall(alert.say):
+    for name in _PLACEHOLDER.findall(alert.message):
         if name != "value":
             yield f"{key}.say: unknown placeholder {{{name}}}; only {{value}} is supported"
 
 
-def measure_errors(key: str, measure: str, processes: tuple[str, ...]) -> Iterator[str]:
+def expression_errors(key: str, expression: str, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of a metric expression, each starting with `key`."""
-    for text in _MINUS.split(measure):
+    for text in _MINUS.split(expression):
         yield from _term_errors(key, text, processes)
 
 

@@ -20,7 +20,7 @@ from scenarios.card.parts import NAME, unknown_setting_error
 
 COUNT_MAX = 9
 # The kinds that have a built-in cluster implementation, each with the parser of its `policy` and `timers_ms`.
-GROUPS = {"etcd": build_raft_policy, "ringstore": build_store_policy}
+BUILTIN_CLUSTERS = {"etcd": build_raft_policy, "ringstore": build_store_policy}
 
 
 class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -50,14 +50,14 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     policy: dict[str, str] = {}
     timers_ms: dict[str, str | int | float] = {}
     replicate: bool = False
-    restarts_ms: tuple[float, ...] = ()
+    restart_delays_ms: tuple[float, ...] = msgspec.field(default=(), name="restarts_ms")
     registry: str = ""
-    own_only: tuple[str, ...] = ()
+    builtin_only: tuple[str, ...] = msgspec.field(default=(), name="own_only")
 
 
 def server_names(name: str, backend: Backend) -> tuple[str, ...]:
     """Return the process names of a backend's servers."""
-    if backend.count == 1 and backend.kind not in GROUPS:
+    if backend.count == 1 and backend.kind not in BUILTIN_CLUSTERS:
         return (name,)
     return tuple(f"{name}{i}" for i in range(1, backend.count + 1))
 
@@ -73,7 +73,7 @@ def needed_backends(backends: Mapping[str, Backend], values: Mapping[str, str]) 
     return {name: backend for name, backend in backends.items() if backend.when in {"", *settings}}
 
 
-def options(backend: Backend, settings: Mapping[str, str]) -> dict[str, Any]:
+def server_options(backend: Backend, settings: Mapping[str, str]) -> dict[str, Any]:
     """Return the configuration of a backend's servers, with settings substituted."""
     parts: dict[str, Mapping[str, str | int | float]] = {"policy": backend.policy, "timers_ms": backend.timers_ms}
     filled = {
@@ -111,7 +111,7 @@ def backend_errors(
             if server in used_names:
                 yield f"backend.{name}: the name {server!r} is already used by another process"
             used_names.add(server)
-        for field, named in (("when", (backend.when,) if backend.when else ()), ("own_only", backend.own_only)):
+        for field, named in (("when", (backend.when,) if backend.when else ()), ("own_only", backend.builtin_only)):
             for setting in named:
                 if setting not in settings:
                     yield unknown_setting_error(f"backend.{name}.{field}", setting, settings)
@@ -125,12 +125,12 @@ def backend_errors(
 def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     if backend.replicate and (backend.kind != "redis" or backend.count < 2):
         yield f"{key}.replicate: requires kind 'redis' and a count of 2 or more"
-    if backend.restarts_ms and (backend.kind != "ringstore" or min(backend.restarts_ms) <= 0):
+    if backend.restart_delays_ms and (backend.kind != "ringstore" or min(backend.restart_delays_ms) <= 0):
         yield f"{key}.restarts_ms: requires kind 'ringstore' and delays above 0 ms"
     for part in ("policy", "timers_ms"):
         values = getattr(backend, part)
-        if values and backend.kind not in GROUPS:
-            yield f"{key}.{part}: requires kind {' or '.join(map(repr, GROUPS))}"
+        if values and backend.kind not in BUILTIN_CLUSTERS:
+            yield f"{key}.{part}: requires kind {' or '.join(map(repr, BUILTIN_CLUSTERS))}"
         unknown = [
             name
             for name, value in values.items()
@@ -139,11 +139,11 @@ def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tupl
         for field in unknown:
             suggestion = did_you_mean(values[field][1:], allowed_values)
             yield f"{key}.{part}.{field}: unknown setting {values[field]!r}{suggestion}"
-        if unknown or backend.kind not in GROUPS:
+        if unknown or backend.kind not in BUILTIN_CLUSTERS:
             return
     for settings in _covering_combinations(allowed_values):
         try:
-            GROUPS[backend.kind](options(backend, settings), 1.0)
+            BUILTIN_CLUSTERS[backend.kind](server_options(backend, settings), 1.0)
         except UsageError as error:
             yield f"{key}.{error}"
             return
@@ -157,7 +157,7 @@ def _registry_errors(
         yield f"{key}.registry: requires kind 'ringstore', and must name an 'etcd' backend defined earlier in the spec"
         return
     for settings in _covering_combinations(allowed_values):
-        uses_registry = options(backend, settings)["policy"].get("seeds") == "registry"
+        uses_registry = server_options(backend, settings)["policy"].get("seeds") == "registry"
         if uses_registry and backend.registry not in needed_backends(etcds, settings):
             yield f"{key}.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"
             return

@@ -36,9 +36,9 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from scenarios.card.aliases import standard_value
-from scenarios.card.faults import Verb
-from scenarios.card.parts import Part
-from scenarios.card.view import TEST, View, source_errors
+from scenarios.card.faults import FaultType
+from scenarios.card.parts import SpecTable
+from scenarios.card.view import COMPARISON, View, source_errors
 
 ANSWERS_MAX = 5
 SCALE_MAX = 16
@@ -49,14 +49,14 @@ TRIGGERS = (
     "counter > 0",
     "verdict:FAIL",
     "verdict:PASS",
-    *(f"{when}:{verb}" for verb in get_args(Verb) for when in ("fault", "after")),
+    *(f"{when}:{verb}" for verb in get_args(FaultType) for when in ("fault", "after")),
 )
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 _RECORD_SOURCE = re.compile(r"(ledger|history|trace)[/:]")
 _COUNTER_PREFIX = "counter "
 
 
-class LargeNumber(Part, frozen=True, kw_only=True):
+class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
     """The `[demo.counter]` table: the number that the demo shows in large digits. See the module docstring."""
 
     title: str
@@ -66,14 +66,14 @@ class LargeNumber(Part, frozen=True, kw_only=True):
     seconds: bool = False
 
 
-class Caption(Part, frozen=True, kw_only=True):
+class Caption(SpecTable, frozen=True, kw_only=True):
     """A `[[demo.say]]` table: a caption and its trigger."""
 
     on: str
-    says: str = msgspec.field(name="says")
+    text: str = msgspec.field(name="says")
 
 
-class Demo(Part, frozen=True, kw_only=True):
+class DemoSpec(SpecTable, frozen=True, kw_only=True):
     """The `[demo]` table. The module docstring describes its keys."""
 
     headline: str
@@ -81,24 +81,24 @@ class Demo(Part, frozen=True, kw_only=True):
     right: str
     wrong: tuple[str, ...]
     scale: float = 1.0
-    counter: LargeNumber
-    say: tuple[Caption, ...] = msgspec.field(default=(), name="say")
+    counter: HeadlineNumber
+    captions: tuple[Caption, ...] = msgspec.field(default=(), name="say")
 
 
-def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[str]:
+def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield the validation errors of `[demo]`. `processes` includes the backend servers."""
     yield from _number_errors(demo.counter, view)
     if not 1 <= len(demo.wrong) <= ANSWERS_MAX - 1:
         yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} answers, not {len(demo.wrong)}"
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
-    for i, caption in enumerate(demo.say):
+    for i, caption in enumerate(demo.captions):
         if _RECORD_SOURCE.match(caption.on):
             yield from source_errors(f"demo.say[{i}].on", caption.on, processes)
-        elif not (caption.on in TRIGGERS or TEST.match(counter_comparison(caption.on))):
+        elif not (caption.on in TRIGGERS or COMPARISON.match(counter_comparison(caption.on))):
             suggestion = did_you_mean(caption.on, [*map(standard_value, TRIGGERS)])
             yield f"demo.say[{i}].on: unknown trigger {caption.on!r}{suggestion}"
-        for name in _PLACEHOLDER.findall(caption.says):
+        for name in _PLACEHOLDER.findall(caption.text):
             if name not in PLACEHOLDERS:
                 expected = " or ".join(f"{{{placeholder}}}" for placeholder in PLACEHOLDERS)
                 yield f"demo.say[{i}].says: expected {expected}, not {{{name}}}"
@@ -109,7 +109,7 @@ def counter_comparison(trigger: str) -> str:
     return trigger.removeprefix(_COUNTER_PREFIX) if trigger.startswith(_COUNTER_PREFIX) else ""
 
 
-def _number_errors(number: LargeNumber, view: View) -> Iterator[str]:
+def _number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
     if bool(number.column) == bool(number.counter):
         yield "demo.counter: expected exactly one of `column` and `counter`"
         return

@@ -20,14 +20,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from scenarios.card.parts import Part
+from scenarios.card.parts import SpecTable
 
 FALSE_ALARM_ID = "false_alarm"  # the answer that every drill adds to those of the spec
 _ID = re.compile(r"[a-z][a-z0-9_]{1,39}\Z")
 _TEXT_AND_REASON = re.compile(r"(?P<text>.*?)(?: \((?P<aside>.*)\)|: (?P<reason>.*))?\Z", re.DOTALL)
 
 
-class Diagnosis(Part, frozen=True, kw_only=True):
+class Diagnosis(SpecTable, frozen=True, kw_only=True):
     """One possible answer to "what is the root cause?"."""
 
     id: str
@@ -49,7 +49,7 @@ def split_reason(entry: str) -> tuple[str, str]:
     return found["text"], found["aside"] or found["reason"] or ""
 
 
-def from_right_and_wrong(right: str, wrong: Sequence[str]) -> tuple[Diagnosis, ...]:
+def build_diagnoses(right: str, wrong: Sequence[str]) -> tuple[Diagnosis, ...]:
     """Build the diagnoses from the `right` and `wrong` keys of `[drill]`."""
     others = (Diagnosis(id=text, text=text, why_not=reason) for text, reason in map(split_reason, wrong))
     return (Diagnosis(id=right, text=right, right=True), *others)

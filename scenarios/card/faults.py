@@ -16,10 +16,17 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from scenarios.card.aliases import standard_value
-from scenarios.card.links import Link, breakable_pairs, crossing_pairs, plan_proxies, read_one_way_link, read_sides
-from scenarios.card.parts import DurationSpec, Part, duration_errors, find_trigger, unknown_setting_error
+from scenarios.card.links import (
+    Link,
+    crossing_pairs,
+    faultable_pairs,
+    parse_link_target,
+    parse_one_way_link,
+    plan_proxies,
+)
+from scenarios.card.parts import DurationSpec, SpecTable, duration_errors, find_trigger, unknown_setting_error
 
-Verb = Literal[
+FaultType = Literal[
     # Process faults.
     "pause",
     "kill",
@@ -35,12 +42,12 @@ Verb = Literal[
     "drop_response",
     "hold_response",
 ]
-LINK_VERBS: tuple[Verb, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
-RESPONSE_VERBS: tuple[Verb, ...] = ("drop_response", "hold_response")
-_SIGNAL_FAULTS: tuple[Verb, ...] = ("pause", "kill", "term")
-FAILPOINT_VERBS: tuple[Verb, ...] = ("pause", "kill", "term", "delay")
+LINK_FAULTS: tuple[FaultType, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
+RESPONSE_FAULTS: tuple[FaultType, ...] = ("drop_response", "hold_response")
+_SIGNAL_FAULTS: tuple[FaultType, ...] = ("pause", "kill", "term")
+FAILPOINT_FAULTS: tuple[FaultType, ...] = ("pause", "kill", "term", "delay")
 # Fault type -> (required fields, optional fields).
-_FIELDS_BY_TYPE: dict[Verb, tuple[tuple[str, ...], tuple[str, ...]]] = {
+_FIELDS_BY_TYPE: dict[FaultType, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "pause": (("ms",), ("hold", "where", "hits", "in_turn")),
     "kill": ((), ("ms", "hold", "where", "hits", "in_turn")),
     "term": ((), ("ms", "hold", "where", "hits", "in_turn")),
@@ -64,7 +71,7 @@ _EXPECTED_VALUES = {
 }
 
 
-class Fault(Part, frozen=True, kw_only=True):
+class Fault(SpecTable, frozen=True, kw_only=True):
     """One `[[fault]]` table.
 
     Attributes:
@@ -87,7 +94,7 @@ class Fault(Part, frozen=True, kw_only=True):
         why: The real-world event that the fault represents, for display.
     """
 
-    do: Verb
+    do: FaultType
     target: str
     on: str = ""
     at_ms: DurationSpec | None = None
@@ -170,7 +177,7 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     elif fault.in_turn:
         if fault.target not in known.numbered or not fault.on.startswith("trace:"):
             yield (f"{key}.in_turn: `target` must be a [[proc]] with a `count`, and `on` must be 'trace:EVENT@PROCESS'")
-    elif fault.do in LINK_VERBS:
+    elif fault.do in LINK_FAULTS:
         yield from _link_errors(f"{key}.target", fault, known)
     elif (unknown := _unknown_target(fault.target, known)) is not None:
         yield f"{key}.target: {unknown}"
@@ -191,9 +198,9 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
             f"not {fault.on!r}"
         )
     at_failpoint = trigger is not None and trigger.kind == "failpoint"
-    if trigger is not None and at_failpoint and fault.do in FAILPOINT_VERBS and trigger.process != fault.target:
+    if trigger is not None and at_failpoint and fault.do in FAILPOINT_FAULTS and trigger.process != fault.target:
         yield f"{key}.target: expected {trigger.process!r}, the process that contains the failpoint"
-    if at_failpoint and fault.do not in FAILPOINT_VERBS:
+    if at_failpoint and fault.do not in FAILPOINT_FAULTS:
         yield (
             f"{key}.on: {standard_value(fault.do)} cannot run at a failpoint; "
             "use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
@@ -206,7 +213,7 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         yield f"{key}.hold: requires a failpoint trigger"
     if not 0 <= fault.hold < fault.nth and fault.hold is not True:
         yield f"{key}.hold: expected true, or a number below nth ({fault.nth})"
-    if not at_failpoint and fault.where and fault.do not in RESPONSE_VERBS:
+    if not at_failpoint and fault.where and fault.do not in RESPONSE_FAULTS:
         yield f"{key}.where: requires a failpoint trigger, or a drop_response or hold_response fault"
     for name, number in (("nth", fault.nth), ("hits", fault.hits)):
         if number < 1:
@@ -232,7 +239,7 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
 
 
 def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
-    sides = read_sides(fault.target)
+    sides = parse_link_target(fault.target)
     if sides is None:
         yield f"{key}: expected links in the form 'A B | C D' or 'A > B', not {fault.target!r}"
         return
@@ -243,9 +250,9 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     proxies = plan_proxies(known.links, known.groups)
     crossing = crossing_pairs(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
     rpc_links = {(proxy.src, proxy.dst) for proxy in proxies if proxy.dst in known.processes}
-    if fault.do in RESPONSE_VERBS and read_one_way_link(fault.target) not in rpc_links:
+    if fault.do in RESPONSE_FAULTS and parse_one_way_link(fault.target) not in rpc_links:
         yield f"{key}: {fault.do} requires a [[link]] between two processes, as 'CLIENT > SERVER', not {fault.target!r}"
-    elif crossing.isdisjoint(breakable_pairs(known.links, known.groups, known.peers)):
+    elif crossing.isdisjoint(faultable_pairs(known.links, known.groups, known.peers)):
         yield (
             f"{key}: no link in {fault.target!r} supports faults; "
             "add a [[link]] table for it, or name servers of the same built-in cluster"
@@ -262,4 +269,4 @@ def _unknown_target(target: str, known: SpecNames) -> str | None:
     return f"unknown process {target!r}{did_you_mean(name, (*known.names, *known.groups))}"
 
 
-assert set(_FIELDS_BY_TYPE) == set(get_args(Verb))
+assert set(_FIELDS_BY_TYPE) == set(get_args(FaultType))

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 import msgspec
 
 from cluster.faults.plan import LinkFault, compose_links
-from scenarios.card.parts import DurationSpec, Part
+from scenarios.card.parts import DurationSpec, SpecTable
 
 Pair = tuple[str, str]  # source, target
 _TARGET_NAME = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")
@@ -25,7 +25,7 @@ PROXY_PREFIX = "x"
 PROXY_STARTED_EVENT = "proxy.stands"  # a proxy's first trace event, which names its two ends
 
 
-class Link(Part, frozen=True):
+class Link(SpecTable, frozen=True):
     """A transparent proxy between two endpoints.
 
     Attributes:
@@ -52,7 +52,7 @@ class Sides(msgspec.Struct, frozen=True):
 # ---- targets
 
 
-def read_sides(target: str) -> Sides | None:
+def parse_link_target(target: str) -> Sides | None:
     """Parse a link target, or return None if it is invalid."""
     one_way = ">" in target
     groups = tuple(tuple(part.split()) for part in target.split(">" if one_way else "|"))
@@ -63,9 +63,9 @@ def read_sides(target: str) -> Sides | None:
     return Sides(groups, one_way)
 
 
-def read_one_way_link(target: str) -> Pair | None:
+def parse_one_way_link(target: str) -> Pair | None:
     """Parse `A > B` with exactly one name on each side, or return None."""
-    sides = read_sides(target)
+    sides = parse_link_target(target)
     if sides is None or not sides.one_way or any(len(group) != 1 for group in sides.groups):
         return None
     return sides.groups[0][0], sides.groups[1][0]
@@ -108,8 +108,8 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
     """
 
     fault: LinkFault
-    answers: tuple[ResponseFault, ...] = ()
-    refused: bool = False
+    response_faults: tuple[ResponseFault, ...] = ()
+    rejects_connections: bool = False
     resets: int = 0
 
 
@@ -122,7 +122,7 @@ class ActiveLinkFault(msgspec.Struct, frozen=True):
     delay_ms: float = 0.0
     jitter_ms: float = 0.0
     percent: float = 0.0
-    answers: ResponseFault | None = None
+    response_fault: ResponseFault | None = None
 
 
 def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, LinkRule]:
@@ -133,8 +133,8 @@ def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int])
             rule = rules.get(pair) or LinkRule(LinkFault(*pair))
             rules[pair] = LinkRule(
                 fault=compose_links(rule.fault, _link_fault(step, pair)),
-                answers=(*rule.answers, *([step.answers] if step.answers else [])),
-                refused=rule.refused or step.do == "reset",
+                response_faults=(*rule.response_faults, *([step.response_fault] if step.response_fault else [])),
+                rejects_connections=rule.rejects_connections or step.do == "reset",
                 resets=rule.resets,
             )
     return rules
@@ -173,13 +173,13 @@ class LinkProxy(msgspec.Struct, frozen=True):
     dst: str
     link: Link
     backend: str = ""
-    rank: int = 0
-    among: tuple[str, ...] = ()
+    server_index: int = 0
+    cluster_members: tuple[str, ...] = ()
 
     @property
     def callers(self) -> tuple[str, ...]:
         """The processes that connect through this proxy."""
-        return tuple(server for server in self.among if server != self.dst) or (self.src,)
+        return tuple(server for server in self.cluster_members if server != self.dst) or (self.src,)
 
     @property
     def pairs(self) -> frozenset[Pair]:
@@ -216,7 +216,7 @@ def _destinations(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tupl
     return [(backend, rank, server) for rank, server in enumerate(groups[backend]) if word in (backend, server)]
 
 
-def breakable_pairs(
+def faultable_pairs(
     links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
 ) -> Iterator[Pair]:
     """Yield every directed pair whose link supports faults."""

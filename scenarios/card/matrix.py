@@ -18,10 +18,10 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.card.parts import Part
+from scenarios.card.parts import SpecTable
 
 
-class Matrix(Part, frozen=True):
+class MatrixSpec(SpecTable, frozen=True):
     """The layout of the result table.
 
     Attributes:
@@ -34,13 +34,13 @@ class Matrix(Part, frozen=True):
 
     rows: str
     columns: str
-    says: str = ""
-    figures: tuple[str, ...] = ()
+    caption: str = msgspec.field(default="", name="says")
+    metrics: tuple[str, ...] = msgspec.field(default=(), name="figures")
     starred: dict[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
-    star: str = ""
+    footnote: str = msgspec.field(default="", name="star")
 
 
-def matrix_errors(matrix: Matrix, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+def matrix_errors(matrix: MatrixSpec, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     """Yield validation errors. `allowed_values` maps each setting to its values."""
     if not {matrix.rows, matrix.columns} <= allowed_values.keys() or matrix.rows == matrix.columns:
         yield f"matrix: expected two different settings of this spec, not {matrix.rows!r} and {matrix.columns!r}"

@@ -20,30 +20,39 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.plaintext import look_alike_hint
-from scenarios.card.alerts import Alert, alert_errors, measure_errors
+from scenarios.card.alerts import Alert, alert_errors, expression_errors
 from scenarios.card.aliases import apply_aliases, restore_key, standard_value
-from scenarios.card.backends import GROUPS, Backend, backend_errors, replicas, server_count_errors, server_names
-from scenarios.card.demo import Demo, demo_errors
-from scenarios.card.diagnoses import Diagnosis, diagnosis_errors, from_right_and_wrong
+from scenarios.card.backends import (
+    BUILTIN_CLUSTERS,
+    Backend,
+    backend_errors,
+    replicas,
+    server_count_errors,
+    server_names,
+)
+from scenarios.card.demo import DemoSpec, demo_errors
+from scenarios.card.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
 from scenarios.card.faults import Fault, SpecNames, fault_errors, split_by_target
 from scenarios.card.links import Link
-from scenarios.card.matrix import Matrix, matrix_errors
+from scenarios.card.matrix import MatrixSpec, matrix_errors
 from scenarios.card.numbers import number_errors
-from scenarios.card.parts import Part, duration_errors, unknown_setting_error
+from scenarios.card.parts import SpecTable, duration_errors, unknown_setting_error
 from scenarios.card.positions import allowed_values, line_of
-from scenarios.card.processes import Proc, numbered_processes, proc_errors, process_count_errors
+from scenarios.card.processes import ProcessSpec, numbered_processes, proc_errors, process_count_errors
 from scenarios.card.view import View, Window, view_errors
 
 Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of the fixed variant
 Mechanism = Literal["selection", "agreement", "assignment", "suppression", "aggregation", "convergence"]
 _ERRORS_SHOWN_MAX = 100
-PEERS = tuple(GROUPS)  # backend kinds that run as a built-in cluster, unless external servers are given
+BUILTIN_CLUSTER_KINDS = tuple(
+    BUILTIN_CLUSTERS
+)  # backend kinds that run as a built-in cluster, unless external servers are given
 _NOT_ONE_OF = re.compile(r"Invalid enum value '(.*)'\Z")
 _BOOLEAN_VALUE_PAIRS = ({"off", "on"}, {"no", "yes"})
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
 
-class ScenarioInfo(Part, frozen=True):
+class ScenarioInfo(SpecTable, frozen=True):
     """The `[scenario]` table.
 
     Attributes:
@@ -62,13 +71,13 @@ class ScenarioInfo(Part, frozen=True):
     mechanism: Mechanism
     duration_s: float
     summary: str
-    alone: bool = False
+    must_run_alone: bool = msgspec.field(default=False, name="alone")
     exact_scale: float = 1.0
-    usual_s: tuple[float, float] = (0.0, 0.0)
+    typical_durations_s: tuple[float, float] = msgspec.field(default=(0.0, 0.0), name="usual_s")
     core_share: float = 0.0
 
 
-class SeedRow(Part, frozen=True):
+class OriginalReport(SpecTable, frozen=True):
     """The `[seed]` table: the original report on which the incident is based, verbatim.
 
     Attributes:
@@ -85,11 +94,11 @@ class SeedRow(Part, frozen=True):
     action: str
     result: str
     patterns: tuple[str, ...]
-    canonical: tuple[str, ...]
+    fixes: tuple[str, ...] = msgspec.field(name="canonical")
     real_world: tuple[str, ...]
 
 
-class SettingSpec(Part, frozen=True):
+class SettingSpec(SpecTable, frozen=True):
     """A `[[toggle]]` table: one setting, with its values in the `broken` and `fixed` variants.
 
     Attributes:
@@ -108,29 +117,29 @@ class SettingSpec(Part, frozen=True):
     name: str
     values: tuple[str, ...]
     broken: str
-    canonical: str
+    fixed: str = msgspec.field(name="canonical")
     help: str
-    hot: bool = False
-    late: str = ""
+    is_live: bool = msgspec.field(default=False, name="hot")
+    live_caveat: str = msgspec.field(default="", name="late")
     patterns: tuple[str, ...] = ()
-    cures: tuple[str, ...] = ()
-    staged: bool = False
-    refused: dict[str, str] = msgspec.field(default_factory=dict, name="refused")
+    fixes: tuple[str, ...] = msgspec.field(default=(), name="cures")
+    configures_failure: bool = msgspec.field(default=False, name="staged")
+    unsupported: dict[str, str] = msgspec.field(default_factory=dict, name="refused")
     formerly: dict[str, str] = msgspec.field(default_factory=dict)
 
     def value_in(self, variant: str) -> str:
         """Return the setting's value in a variant, "broken" or "canonical"."""
-        return {"broken": self.broken, "canonical": self.canonical}[variant]
+        return {"broken": self.broken, "canonical": self.fixed}[variant]
 
 
-class Conflict(Part, frozen=True):
+class Conflict(SpecTable, frozen=True):
     """A `[[conflict]]` table: setting values that cannot be combined, and the reason."""
 
-    toggles: dict[str, str]
+    settings: dict[str, str] = msgspec.field(name="toggles")
     why: str
 
 
-class VerdictRule(Part, frozen=True):
+class VerdictRule(SpecTable, frozen=True):
     """The `[verdict]` table.
 
     Attributes:
@@ -139,19 +148,19 @@ class VerdictRule(Part, frozen=True):
         max_violations: The most violations that a passing run may have.
     """
 
-    bad: str
-    at_least: int
+    violation_rule: str = msgspec.field(name="bad")
+    min_violations: int = msgspec.field(name="at_least")
     max_violations: int = 0
 
 
-class Observable(Part, frozen=True):
+class Observable(SpecTable, frozen=True):
     """An `[[observable]]` table: what to watch in one of the dashboard's views."""
 
     view: Literal["topology", "raft", "phi", "gossip", "ledger", "metrics", "events"]
     what: str
 
 
-class Served(Part, frozen=True):
+class ServedMetric(SpecTable, frozen=True):
     """The `[drill.served]` table, which measures the useful work of the service.
 
     Attributes:
@@ -159,11 +168,11 @@ class Served(Part, frozen=True):
         fixed: Its value in the fixed variant.
     """
 
-    measure: str = msgspec.field(name="is")
-    cured: float
+    expression: str = msgspec.field(name="is")
+    fixed: float = msgspec.field(name="cured")
 
 
-class Drill(Part, frozen=True, kw_only=True):
+class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
 
     A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
@@ -184,38 +193,38 @@ class Drill(Part, frozen=True, kw_only=True):
         target_recover_s: The basis of the target time to recover.
     """
 
-    alerts: tuple[str, ...]
-    alert: tuple[Alert, ...] = ()
-    before: Literal["broken", "cured"] = "broken"
-    served: Served | None = None
-    shown_by: tuple[str, ...] = ()
-    diagnosis: tuple[Diagnosis, ...] = ()
+    alert_descriptions: tuple[str, ...] = msgspec.field(name="alerts")
+    alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
+    baseline_variant: Literal["broken", "cured"] = msgspec.field(default="broken", name="before")
+    served: ServedMetric | None = None
+    evidence_logs: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
+    diagnoses: tuple[Diagnosis, ...] = msgspec.field(default=(), name="diagnosis")
     wrong: tuple[str, ...] = ()
     right: str = ""
-    right_actions: tuple[str, ...]
-    relieving: tuple[str, ...] = ()
-    harmful: tuple[str, ...] = ()
-    telltale: str
+    fixing_actions: tuple[str, ...] = msgspec.field(name="right_actions")
+    mitigating_actions: tuple[str, ...] = msgspec.field(default=(), name="relieving")
+    harmful_actions: tuple[str, ...] = msgspec.field(default=(), name="harmful")
+    key_evidence: str = msgspec.field(name="telltale")
     hints: tuple[str, str, str]
     lesson: str
     reference: str
-    par_detect_s: float
-    par_recover_s: float
+    target_detect_s: float = msgspec.field(name="par_detect_s")
+    target_recover_s: float = msgspec.field(name="par_recover_s")
 
     @property
     def root_cause(self) -> Diagnosis:
         """Return the right diagnosis."""
-        return next(diagnosis for diagnosis in self.diagnosis if diagnosis.right)
+        return next(diagnosis for diagnosis in self.diagnoses if diagnosis.right)
 
-    def completed(self) -> Drill:
+    def completed(self) -> DrillSpec:
         """Return a copy in which `diagnoses`, `right` and `wrong` are all set."""
-        if not self.diagnosis:
-            return msgspec.structs.replace(self, diagnosis=from_right_and_wrong(self.right, self.wrong))
-        wrong = tuple(diagnosis.with_reason for diagnosis in self.diagnosis if not diagnosis.right)
+        if not self.diagnoses:
+            return msgspec.structs.replace(self, diagnoses=build_diagnoses(self.right, self.wrong))
+        wrong = tuple(diagnosis.with_reason for diagnosis in self.diagnoses if not diagnosis.right)
         return msgspec.structs.replace(self, right=self.root_cause.text, wrong=wrong)
 
 
-class IncidentSpec(Part, frozen=True, kw_only=True):
+class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     """A complete incident spec. Each field is one TOML table or array of tables.
 
     Attributes:
@@ -226,21 +235,21 @@ class IncidentSpec(Part, frozen=True, kw_only=True):
     """
 
     scenario: ScenarioInfo
-    seed: SeedRow
-    proc: tuple[Proc, ...]
-    backend: dict[str, Backend] = msgspec.field(default_factory=dict, name="backend")
-    link: tuple[Link, ...] = ()
-    toggle: tuple[SettingSpec, ...]
-    conflict: tuple[Conflict, ...] = ()
-    matrix: Matrix | None = None
-    fault: tuple[Fault, ...] = ()
+    report: OriginalReport = msgspec.field(name="seed")
+    processes: tuple[ProcessSpec, ...] = msgspec.field(name="proc")
+    backends: dict[str, Backend] = msgspec.field(default_factory=dict, name="backend")
+    links: tuple[Link, ...] = msgspec.field(default=(), name="link")
+    settings: tuple[SettingSpec, ...] = msgspec.field(name="toggle")
+    conflicts: tuple[Conflict, ...] = msgspec.field(default=(), name="conflict")
+    matrix: MatrixSpec | None = None
+    faults: tuple[Fault, ...] = msgspec.field(default=(), name="fault")
     verdict: VerdictRule
-    observable: tuple[Observable, ...] = ()
+    observables: tuple[Observable, ...] = msgspec.field(default=(), name="observable")
     view: View = View()
     window: Window | None = None
-    erratum: tuple[str, ...] = ()
-    drill: Drill
-    demo: Demo | None = None
+    errata: tuple[str, ...] = msgspec.field(default=(), name="erratum")
+    drill: DrillSpec
+    demo: DemoSpec | None = None
 
     @property
     def slug(self) -> str:
@@ -248,12 +257,12 @@ class IncidentSpec(Part, frozen=True, kw_only=True):
 
     def variant_settings(self, variant: str) -> dict[str, str]:
         """Return the value of each setting in a variant, "broken" or "canonical"."""
-        return {setting.name: setting.value_in(variant) for setting in self.toggle}
+        return {setting.name: setting.value_in(variant) for setting in self.settings}
 
     @property
     def assignments(self) -> frozenset[str]:
         """Every valid `SETTING=VALUE`."""
-        return frozenset(f"{setting.name}={value}" for setting in self.toggle for value in setting.values)
+        return frozenset(f"{setting.name}={value}" for setting in self.settings for value in setting.values)
 
 
 # ---- parsing and validation
@@ -273,12 +282,12 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
     except msgspec.ValidationError as error:
         raise _spec_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
     # The counts come first: every other check builds a name for each process and server.
-    count_errors = [*process_count_errors(spec.proc), *server_count_errors(spec.backend)]
+    count_errors = [*process_count_errors(spec.processes), *server_count_errors(spec.backends)]
     if errors := count_errors or list(islice(_validation_errors(spec), _ERRORS_SHOWN_MAX)):
         raise _spec_error([restore_key(error, renamed) for error in errors], text, file)
     spec = msgspec.structs.replace(spec, drill=spec.drill.completed())
     return msgspec.structs.replace(
-        spec, proc=numbered_processes(spec.proc), fault=split_by_target(spec.fault, _numbered(spec))
+        spec, processes=numbered_processes(spec.processes), faults=split_by_target(spec.faults, _numbered(spec))
     )
 
 
@@ -314,8 +323,8 @@ def _error_with_key_first(error: str) -> str:
 def _time_errors(info: ScenarioInfo) -> Iterator[str]:
     if not 0 < info.duration_s <= 600:
         yield f"scenario.duration_s: expected more than 0 and at most 600, not {info.duration_s:g}"
-    if not all(0 <= usual_s <= info.duration_s for usual_s in info.usual_s):
-        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {list(info.usual_s)}"
+    if not all(0 <= usual_s <= info.duration_s for usual_s in info.typical_durations_s):
+        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {list(info.typical_durations_s)}"
     if not 0.1 <= info.exact_scale <= 100:
         yield f"scenario.exact_scale: expected 0.1 to 100, not {info.exact_scale:g}"
     if not 0 <= info.core_share <= 1:
@@ -327,53 +336,56 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     if not _SLUG.match(spec.slug):
         yield f"scenario.slug: invalid slug {spec.slug!r}; expected words of a-z and 0-9 joined by '-'"
     yield from _time_errors(spec.scenario)
-    if spec.verdict.at_least < 1 or spec.verdict.max_violations < 0:
+    if spec.verdict.min_violations < 1 or spec.verdict.max_violations < 0:
         yield "verdict: at_least must be 1 or more, and max_violations must be 0 or more"
-    yield from _duplicate_errors("toggle", (setting.name for setting in spec.toggle))
-    for i, setting in enumerate(spec.toggle):
-        yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.seed)
+    yield from _duplicate_errors("toggle", (setting.name for setting in spec.settings))
+    for i, setting in enumerate(spec.settings):
+        yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.report)
     yield from _setting_reference_errors(spec)
-    live_settings = {setting.name for setting in spec.toggle if setting.hot}
+    live_settings = {setting.name for setting in spec.settings if setting.is_live}
     yield from proc_errors(
-        spec.proc, {setting.name: setting.values for setting in spec.toggle}, live_settings, has_proxies=bool(spec.link)
+        spec.processes,
+        {setting.name: setting.values for setting in spec.settings},
+        live_settings,
+        has_proxies=bool(spec.links),
     )
-    processes = [proc.name for proc in numbered_processes(spec.proc)]
-    for i, link in enumerate(spec.link):
+    processes = [proc.name for proc in numbered_processes(spec.processes)]
+    for i, link in enumerate(spec.links):
         yield from _link_errors(f"link[{i}]", link, spec, processes)
-    yield from _duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.link))
-    servers = tuple(server for name, backend in spec.backend.items() for server in server_names(name, backend))
+    yield from _duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.links))
+    servers = tuple(server for name, backend in spec.backends.items() for server in server_names(name, backend))
     yield from view_errors(spec.view, spec.window, (*processes, *servers))
-    yield from diagnosis_errors(spec.drill.diagnosis, spec.drill.right, spec.drill.wrong)
-    yield from _duplicate_errors("drill.alert", (alert.name for alert in spec.drill.alert))
-    for i, alert in enumerate(spec.drill.alert):
+    yield from diagnosis_errors(spec.drill.diagnoses, spec.drill.right, spec.drill.wrong)
+    yield from _duplicate_errors("drill.alert", (alert.name for alert in spec.drill.alert_rules))
+    for i, alert in enumerate(spec.drill.alert_rules):
         yield from alert_errors(f"drill.alert[{i}]", alert, (*processes, *servers))
     if spec.drill.served is not None:
-        yield from measure_errors("drill.served.is", spec.drill.served.measure, (*processes, *servers))
-        if spec.drill.served.cured <= 0:
-            yield f"drill.served.cured: expected more than 0, not {spec.drill.served.cured:g}"
+        yield from expression_errors("drill.served.is", spec.drill.served.expression, (*processes, *servers))
+        if spec.drill.served.fixed <= 0:
+            yield f"drill.served.cured: expected more than 0, not {spec.drill.served.fixed:g}"
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
     known = _known_names(spec)
-    for i, fault in enumerate(spec.fault):
+    for i, fault in enumerate(spec.faults):
         yield from fault_errors(f"fault[{i}]", fault, known)
 
 
 def _known_names(spec: IncidentSpec) -> SpecNames:
     return SpecNames(
-        processes=frozenset(proc.name for proc in numbered_processes(spec.proc)),
+        processes=frozenset(proc.name for proc in numbered_processes(spec.processes)),
         numbered=_numbered(spec),
-        groups={name: server_names(name, backend) for name, backend in spec.backend.items()},
-        peers=frozenset(name for name, backend in spec.backend.items() if backend.kind in PEERS),
-        links=spec.link,
-        setting_names=frozenset(setting.name for setting in spec.toggle),
+        groups={name: server_names(name, backend) for name, backend in spec.backends.items()},
+        peers=frozenset(name for name, backend in spec.backends.items() if backend.kind in BUILTIN_CLUSTER_KINDS),
+        links=spec.links,
+        setting_names=frozenset(setting.name for setting in spec.settings),
         assignments=spec.assignments,
-        shared_settings=frozenset(setting.name for setting in spec.toggle if setting.broken == setting.canonical),
+        shared_settings=frozenset(setting.name for setting in spec.settings if setting.broken == setting.fixed),
     )
 
 
 def _numbered(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Return the process names of each `[[proc]]` that has a `count`."""
-    return {proc.name: proc.names for proc in spec.proc if proc.count}
+    return {proc.name: proc.names for proc in spec.processes if proc.count}
 
 
 def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
@@ -384,19 +396,19 @@ def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
         seen.setdefault(name, i)
 
 
-def _setting_spec_errors(key: str, setting: SettingSpec, report: SeedRow) -> Iterator[str]:
+def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport) -> Iterator[str]:
     boolean_values = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
     if len(boolean_values) == 2 and boolean_values not in _BOOLEAN_VALUE_PAIRS:
         yield f"{key}.values: a boolean setting must use off and on, not {' and '.join(sorted(boolean_values))}"
     for variant in ("broken", "canonical"):
         if setting.value_in(variant) not in setting.values:
             yield f"{key}.{variant}: {setting.value_in(variant)!r} is not one of {', '.join(setting.values)}"
-    for value in setting.refused:
+    for value in setting.unsupported:
         if value in setting.values:
             yield f"{key}.refused: {value!r} is also listed in `values`; remove one of them"
     for field, texts, known in (
         ("patterns", setting.patterns, report.patterns),
-        ("cures", setting.cures, report.canonical),
+        ("cures", setting.fixes, report.fixes),
     ):
         for text in texts:
             if text not in known:
@@ -406,12 +418,12 @@ def _setting_spec_errors(key: str, setting: SettingSpec, report: SeedRow) -> Ite
 def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
     """Validate the references to settings in the matrix, the backends and the conflicts."""
     known = spec.assignments
-    allowed = {setting.name: setting.values for setting in spec.toggle}
+    allowed = {setting.name: setting.values for setting in spec.settings}
     if spec.matrix is not None:
         yield from matrix_errors(spec.matrix, allowed)
-    yield from backend_errors(spec.backend, allowed, {proc.name for proc in numbered_processes(spec.proc)})
-    for i, conflict in enumerate(spec.conflict):
-        for setting in (f"{name}={value}" for name, value in conflict.toggles.items()):
+    yield from backend_errors(spec.backends, allowed, {proc.name for proc in numbered_processes(spec.processes)})
+    for i, conflict in enumerate(spec.conflicts):
+        for setting in (f"{name}={value}" for name, value in conflict.settings.items()):
             if setting not in known:
                 yield unknown_setting_error(f"conflict[{i}].toggles", setting, known)
 
@@ -419,13 +431,13 @@ def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
 def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection[str]) -> Iterator[str]:
     if link.when and link.when not in spec.assignments:
         yield unknown_setting_error(f"{key}.when", link.when, spec.assignments)
-    followers = {server for name, backend in spec.backend.items() for server in replicas(name, backend)}
+    followers = {server for name, backend in spec.backends.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
         yield f"{key}.src: unknown process {link.src!r}{did_you_mean(link.src, processes)}"
     known = (
         *processes,
-        *spec.backend,
-        *(server for name, backend in spec.backend.items() for server in server_names(name, backend)),
+        *spec.backends,
+        *(server for name, backend in spec.backends.items() for server in server_names(name, backend)),
     )
     if link.dst == link.src or link.dst not in known:
         suggestion = did_you_mean(link.dst, known)
@@ -440,24 +452,26 @@ def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection
 def spec_for_settings(spec: IncidentSpec, values: Mapping[str, str]) -> IncidentSpec:
     """Return the spec without the processes and links that these settings disable."""
     settings = {"", *(f"{name}={value}" for name, value in values.items())}
-    absent = {proc.name for proc in spec.proc if proc.when not in settings}
-    links = tuple(link for link in spec.link if link.when in settings and absent.isdisjoint((link.src, link.dst)))
-    return msgspec.structs.replace(spec, proc=tuple(proc for proc in spec.proc if proc.name not in absent), link=links)
+    absent = {proc.name for proc in spec.processes if proc.when not in settings}
+    links = tuple(link for link in spec.links if link.when in settings and absent.isdisjoint((link.src, link.dst)))
+    return msgspec.structs.replace(
+        spec, processes=tuple(proc for proc in spec.processes if proc.name not in absent), links=links
+    )
 
 
 def without_faults(spec: IncidentSpec) -> IncidentSpec:
     """Return the spec without its faults, and with each process's `baseline_args` applied."""
-    procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.calm) for proc in spec.proc)
-    return msgspec.structs.replace(spec, fault=(), proc=procs)
+    procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.baseline_args) for proc in spec.processes)
+    return msgspec.structs.replace(spec, faults=(), processes=procs)
 
 
 def resolve_settings(spec: IncidentSpec, variant: str, settings: Iterable[str]) -> dict[str, str]:
     """Return the variant's settings with `NAME=VALUE` overrides. Raise `UsageError` if any is invalid or conflicts."""
     resolved = spec.variant_settings(variant) | dict(parse_setting(spec, text) for text in settings)
-    for conflict in spec.conflict:
-        if conflict.toggles.items() <= resolved.items():
+    for conflict in spec.conflicts:
+        if conflict.settings.items() <= resolved.items():
             raise UsageError(
-                f"{' with '.join(f'{name}={value}' for name, value in conflict.toggles.items())}: {conflict.why}"
+                f"{' with '.join(f'{name}={value}' for name, value in conflict.settings.items())}: {conflict.why}"
             )
     return resolved
 
@@ -467,14 +481,14 @@ def parse_setting(spec: IncidentSpec, text: str) -> tuple[str, str]:
     name_text, equals, value_text = text.partition("=")
     if not equals or not name_text.strip():
         raise UsageError(f"--set {text}: expected SETTING=VALUE")
-    by_name = {setting.name: setting for setting in spec.toggle}
+    by_name = {setting.name: setting for setting in spec.settings}
     name = match_name(name_text, by_name)
     if name is None:
         suggestion = did_you_mean(name_text, by_name)
         raise UsageError(f"{spec.slug} has no setting {name_text!r}{suggestion}; settings: {', '.join(by_name)}")
     setting = by_name[name]
-    if (refused := match_name(value_text, setting.refused)) is not None:
-        raise UsageError(f"{name}={refused} is not supported: {setting.refused[refused]}")
+    if (refused := match_name(value_text, setting.unsupported)) is not None:
+        raise UsageError(f"{name}={refused} is not supported: {setting.unsupported[refused]}")
     value = setting.formerly.get(value_text.strip().lower()) or match_value(value_text, setting.values)
     if value is None:
         suggestion = did_you_mean(value_text, setting.values)
@@ -487,8 +501,8 @@ def with_live_setting(spec: IncidentSpec, settings: Mapping[str, str], name: str
     after = resolve_settings(
         spec, "broken", (f"{other}={current}" for other, current in {**settings, name: value}.items())
     )
-    if not next(setting for setting in spec.toggle if setting.name == name).hot:
-        live = ", ".join(setting.name for setting in spec.toggle if setting.hot) or "none"
+    if not next(setting for setting in spec.settings if setting.name == name).is_live:
+        live = ", ".join(setting.name for setting in spec.settings if setting.is_live) or "none"
         raise UsageError(f"{name} cannot be changed during a run; live settings: {live}")
     return after
 

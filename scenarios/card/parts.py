@@ -22,7 +22,7 @@ _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
 DurationSpec = str | float  # a duration in milliseconds; see the module docstring
 
 
-class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class SpecTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The base of all spec tables. Unknown keys are rejected, so that a typo cannot silently select a default."""
 
 
@@ -40,7 +40,7 @@ def find_trigger(text: str) -> Trigger | None:
     return None if match is None else Trigger(match[1], match[2], match[3])
 
 
-def read_trigger(text: str) -> Trigger:
+def parse_trigger(text: str) -> Trigger:
     """Parse a trigger from a validated spec."""
     trigger = find_trigger(text)
     assert trigger is not None, text

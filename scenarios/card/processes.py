@@ -10,13 +10,13 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from scenarios.card.links import PROXY_PREFIX
-from scenarios.card.parts import NAME, Part, find_trigger, unknown_setting_error
+from scenarios.card.parts import NAME, SpecTable, find_trigger, unknown_setting_error
 
 COUNT_MAX = 64
 _PROXY = re.compile(rf"{PROXY_PREFIX}\d+\Z")
 
 
-class Proc(Part, frozen=True):
+class ProcessSpec(SpecTable, frozen=True):
     """One process, or a group of identical ones.
 
     Attributes:
@@ -36,7 +36,7 @@ class Proc(Part, frozen=True):
     app: str
     count: int = 0
     args: dict[str, Any] = msgspec.field(default_factory=dict)
-    calm: dict[str, Any] = msgspec.field(default_factory=dict, name="calm")
+    baseline_args: dict[str, Any] = msgspec.field(default_factory=dict, name="calm")
     client: bool = False
     editor: bool = False
     start_on: str = ""
@@ -53,12 +53,12 @@ class Proc(Part, frozen=True):
         return tuple(f"{self.name}{number}" for number in range(1, self.count + 1)) or (self.name,)
 
 
-def numbered_processes(procs: Iterable[Proc]) -> tuple[Proc, ...]:
+def numbered_processes(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
     """Expand each entry with a `count` into individual processes."""
     return tuple(msgspec.structs.replace(proc, name=name, count=0) for proc in procs for name in proc.names)
 
 
-def arguments(proc: Proc, settings: Mapping[str, str], workload: Any, scale: float) -> dict[str, Any]:
+def resolve_arguments(proc: ProcessSpec, settings: Mapping[str, str], workload: Any, scale: float) -> dict[str, Any]:
     """Return a process's arguments with settings substituted and durations scaled."""
     found = {}
     for name, value in proc.args.items():
@@ -70,7 +70,7 @@ def arguments(proc: Proc, settings: Mapping[str, str], workload: Any, scale: flo
     return found
 
 
-def process_count_errors(procs: Iterable[Proc]) -> Iterator[str]:
+def process_count_errors(procs: Iterable[ProcessSpec]) -> Iterator[str]:
     """Yield an error for each process entry whose `count` is out of range."""
     for i, proc in enumerate(procs):
         if not 0 <= proc.count <= COUNT_MAX:
@@ -78,7 +78,7 @@ def process_count_errors(procs: Iterable[Proc]) -> Iterator[str]:
 
 
 def proc_errors(
-    procs: tuple[Proc, ...],
+    procs: tuple[ProcessSpec, ...],
     allowed_values: Mapping[str, tuple[str, ...]],
     live_settings: Container[str],
     *,
@@ -122,7 +122,9 @@ def proc_errors(
             )
 
 
-def _argument_errors(key: str, proc: Proc, settings: Mapping[str, Any], live_settings: Container[str]) -> Iterator[str]:
+def _argument_errors(
+    key: str, proc: ProcessSpec, settings: Mapping[str, Any], live_settings: Container[str]
+) -> Iterator[str]:
     for name, value in proc.args.items():
         if not isinstance(value, str) or not value.startswith("$"):
             continue
@@ -133,5 +135,5 @@ def _argument_errors(key: str, proc: Proc, settings: Mapping[str, Any], live_set
                 f"{key}.args.{name}: {value[1:]} is a live setting, but arguments are read only at startup; "
                 "read it with process.setting() instead"
             )
-    for name in proc.calm.keys() - proc.args.keys():
+    for name in proc.baseline_args.keys() - proc.args.keys():
         yield f"{key}.calm.{name}: cannot override a key that is not in `args`{did_you_mean(name, proc.args)}"

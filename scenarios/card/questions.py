@@ -42,12 +42,12 @@ class Questions(msgspec.Struct, frozen=True):
     """
 
     headline: str = ""
-    guess: str = ""
-    guesses: tuple[Answer, ...] = ()
-    promise: str = ""
+    outcome_question: str = ""
+    outcomes: tuple[Answer, ...] = ()
+    objective: str = ""
     alerts: tuple[str, ...] = ()
     causes: tuple[Answer, ...] = ()
-    remedies: tuple[Answer, ...] = ()
+    fixes: tuple[Answer, ...] = ()
 
 
 def letter_of(index: int) -> str:
@@ -58,22 +58,22 @@ def letter_of(index: int) -> str:
 def build_questions(spec: IncidentSpec) -> Questions:
     """Build the questions. The fixes are the right one, at most one partial mitigation, and a few harmful actions."""
     drill = spec.drill
-    causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in drill.diagnosis)
+    causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in drill.diagnoses)
     fixes = (
-        _answer(drill.right_actions[0], right=True),
-        *(_answer(text, right=False) for text in (*drill.relieving[:1], *drill.harmful[:HARMFUL_MAX])),
+        _answer(drill.fixing_actions[0], right=True),
+        *(_answer(text, right=False) for text in (*drill.mitigating_actions[:1], *drill.harmful_actions[:HARMFUL_MAX])),
     )
     questions = Questions(
-        promise=spec.seed.task,
-        alerts=drill.alerts,
+        objective=spec.report.task,
+        alerts=drill.alert_descriptions,
         causes=_ordered_by_hash(causes),
-        remedies=_ordered_by_hash(fixes),
+        fixes=_ordered_by_hash(fixes),
     )
     if spec.demo is None:
         return questions
     outcomes = (Answer(spec.demo.right, right=True), *(Answer(text, right=False) for text in spec.demo.wrong))
     return msgspec.structs.replace(
-        questions, headline=spec.demo.headline, guess=spec.demo.question, guesses=_ordered_by_hash(outcomes)
+        questions, headline=spec.demo.headline, outcome_question=spec.demo.question, outcomes=_ordered_by_hash(outcomes)
     )
 
 

@@ -56,21 +56,21 @@ import msgspec
 from cluster.commands.words import did_you_mean
 
 _SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([A-Za-z_.-]+)\Z")
-TEST = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
+COMPARISON = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
 _FIELD = re.compile(r"\{([a-z_]+)\}")
 _SHOW = re.compile(r"count\Z|(sum|newest|each|words) ([a-z_]+)\Z|repeats( [a-z_]+)+\Z|[a-z_]+\Z")
 _SOURCE_SYNTAX = (
     "expected FOLDER:KIND or FOLDER/PROCESS:KIND, where FOLDER is ledger, history or trace, and PROCESS is in this spec"
 )
 # Record directory -> the field that holds a record's kind.
-KINDS = {"ledger": "kind", "history": "type", "trace": "event"}
+KIND_FIELD_BY_FOLDER = {"ledger": "kind", "history": "type", "trace": "event"}
 
 
 class _ViewTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Rejects unknown keys, so that a typo cannot silently select a default."""
 
 
-class Stage(_ViewTable, frozen=True):
+class ColumnStage(_ViewTable, frozen=True):
     """One state that a column can show, entered when a record from the source `of` arrives.
 
     Attributes:
@@ -79,7 +79,7 @@ class Stage(_ViewTable, frozen=True):
     """
 
     of: str
-    says: str = ""
+    text: str = msgspec.field(default="", name="says")
     where: dict[str, str] = {}
     row: str = ""
     value: str = ""
@@ -97,7 +97,7 @@ class Column(_ViewTable, frozen=True):
 
     title: str
     of: str = ""
-    stage: tuple[Stage, ...] = ()
+    stage: tuple[ColumnStage, ...] = ()
     show: str = "count"
     where: dict[str, str] = {}
     row: str = ""
@@ -189,14 +189,14 @@ class Source(msgspec.Struct, frozen=True):
     name: str
     kind: str
 
-    def is_of(self, file: str) -> bool:
+    def matches_file(self, file: str) -> bool:
         """Return whether this source selects records from a file such as `ledger/payd.jsonl`."""
         folder, _, name = file.partition("/")
         return folder == self.folder and self.name in ("", name.removesuffix(".jsonl"))
 
 
 @lru_cache(maxsize=256)
-def read_source(text: str) -> Source:
+def parse_source(text: str) -> Source:
     """Parse a source from a validated spec."""
     match = _SOURCE.match(text)
     assert match is not None, text
@@ -205,24 +205,24 @@ def read_source(text: str) -> Source:
 
 def kind_of(file: str, line: dict[str, Any]) -> str:
     """Return the kind of a record from `file`, or "" if it has none."""
-    return str(line.get(KINDS.get(file.partition("/")[0], ""), ""))
+    return str(line.get(KIND_FIELD_BY_FOLDER.get(file.partition("/")[0], ""), ""))
 
 
 def concerns_file(column: Column, file: str) -> bool:
     """Return whether a column reads any records from `file`."""
-    return any(read_source(text).is_of(file) for text in (*(part.of for part in parts(column)), *column.until))
+    return any(parse_source(text).matches_file(file) for text in (*(part.of for part in parts(column)), *column.until))
 
 
-def parts(column: Column) -> tuple[Column | Stage, ...]:
+def parts(column: Column) -> tuple[Column | ColumnStage, ...]:
     """Return a column's stages, or the column itself if it has none."""
     return column.stage or (column,)
 
 
-def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> Column | Stage | None:
+def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) -> Column | ColumnStage | None:
     """Return the column or the stage of it that matches a record, or None."""
     for part in parts(column):
-        source = read_source(part.of)
-        selected = (source.kind == kind and source.is_of(file)) or retracts_value(column, kind)
+        source = parse_source(part.of)
+        selected = (source.kind == kind and source.matches_file(file)) or retracts_value(column, kind)
         if selected and meets_conditions(part, line):
             return part
     return None
@@ -230,15 +230,15 @@ def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) 
 
 def retracts_value(column: Column, kind: str) -> bool:
     """Return whether records of this kind retract a value of the column (see `Column.until`)."""
-    return any(read_source(text).kind == kind for text in column.until)
+    return any(parse_source(text).kind == kind for text in column.until)
 
 
-def stage_text(stage: Stage, line: dict[str, Any]) -> str:
+def stage_text(stage: ColumnStage, line: dict[str, Any]) -> str:
     """Return the stage's text with the record's fields filled in."""
-    return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.says)
+    return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.text)
 
 
-def stage_value(stage: Stage, line: dict[str, Any]) -> str | None:
+def stage_value(stage: ColumnStage, line: dict[str, Any]) -> str | None:
     """Return the stage's `value` with the record's fields filled in, or None if it has none."""
     return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.value) if stage.value else None
 
@@ -261,7 +261,7 @@ def format_value(value: object) -> str:
     return " ".join(map(format_value, value)) if isinstance(value, list | tuple) else str(value)
 
 
-def meets_conditions(column: Column | Stage | Curve, line: dict[str, Any]) -> bool:
+def meets_conditions(column: Column | ColumnStage | Curve, line: dict[str, Any]) -> bool:
     """Return whether a record satisfies every `where` condition, in its own fields or in its payload.
 
     Both are tried because names can collide: a history record's own `time` is its timestamp, while `time = "first"`
@@ -274,7 +274,7 @@ def meets_conditions(column: Column | Stage | Curve, line: dict[str, Any]) -> bo
     )
 
 
-def read_measure(column: Column) -> tuple[str, str]:
+def parse_show(column: Column) -> tuple[str, str]:
     """Split a column's `show` into (function, fields). A bare field name means "newest"; "count" has no field."""
     verb, _, name = column.show.partition(" ")
     return (verb, name) if name or verb == "count" else ("newest", verb)
@@ -282,7 +282,7 @@ def read_measure(column: Column) -> tuple[str, str]:
 
 def evaluate_test(test: str, value: object) -> bool:
     """Apply a test such as `> 1` to a value. Non-numbers support only `==` and `!=`. An empty test is false."""
-    match = TEST.match(test)
+    match = COMPARISON.match(test)
     if match is None:
         return False
     operator = match[1]
@@ -345,7 +345,7 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
         yield f"{key}.full: expected more than 0, not {curve.full:g}"
     if curve.depth < 0:
         yield f"{key}.depth: expected 0 or more, not {curve.depth:g}"
-    if curve.bad and not TEST.match(curve.bad):
+    if curve.bad and not COMPARISON.match(curve.bad):
         yield f"{key}.bad: expected a comparison such as '> 1', not {curve.bad!r}"
 
 
@@ -356,7 +356,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
         yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
     for source in column.until:
         yield from source_errors(f"{key}.until", source, processes)
-    if column.until and read_measure(column)[0] != "newest":
+    if column.until and parse_show(column)[0] != "newest":
         yield f"{key}.until: requires `show` to be a field name"
     if not has_row_field:
         yield f"{key}.row: required unless view.rows is set; expected the record field that identifies a row"
@@ -365,10 +365,10 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
             f"{key}.show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field, "
             f"not {column.show!r}"
         )
-    elif read_measure(column)[0] == "each" and (match := _SOURCE.match(column.of)) is not None and not match[2]:
+    elif parse_show(column)[0] == "each" and (match := _SOURCE.match(column.of)) is not None and not match[2]:
         yield f"{key}.of: 'each' requires a process name, because records of different processes are unordered"
     for name in ("bad", "good"):
-        if getattr(column, name) and not TEST.match(getattr(column, name)):
+        if getattr(column, name) and not COMPARISON.match(getattr(column, name)):
             yield f"{key}.{name}: expected a comparison such as '> 1', not {getattr(column, name)!r}"
 
 

@@ -32,7 +32,7 @@ from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from scenarios.card.backends import server_names
 from scenarios.card.model import IncidentSpec, parse_setting
-from scenarios.card.view import KINDS
+from scenarios.card.view import KIND_FIELD_BY_FOLDER
 from scenarios.drill.plan import Choice
 
 
@@ -68,7 +68,7 @@ _LINE = re.compile(
     r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
 )
 _COMMENT = re.compile(r"(?:^|\s)#.*")
-_PIN = re.compile(rf"(?:{'|'.join(KINDS)})/[a-z][a-z0-9]*\Z")
+_PIN = re.compile(rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9]*\Z")
 
 
 class DrillAction(msgspec.Struct, frozen=True):
@@ -83,7 +83,7 @@ class DrillAction(msgspec.Struct, frozen=True):
     """
 
     verb: str
-    what: str = ""
+    argument: str = msgspec.field(default="", name="what")
     at_s: float = 0.0
     batch: int = 0
     root_cause_id: str = msgspec.field(default="", name="answer_id")
@@ -91,7 +91,7 @@ class DrillAction(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         # Drills saved before root causes had ids use the stored text as the id.
         if self.verb == Verb.DIAGNOSE and not self.root_cause_id:
-            force_setattr(self, "root_cause_id", self.what)
+            force_setattr(self, "root_cause_id", self.argument)
 
 
 class InvalidAction(UsageError):
@@ -218,12 +218,12 @@ def _parse_note(rest: str, spec: IncidentSpec) -> str:
 def _parse_setting(rest: str, spec: IncidentSpec) -> str:
     """Parse `SETTING VALUE`. Errors reveal no more about the incident than the `settings` command does."""
     text, _, value = rest.replace("=", " ").partition(" ")
-    adjustable = tuple(setting for setting in spec.toggle if not setting.staged)
+    adjustable = tuple(setting for setting in spec.settings if not setting.configures_failure)
     names = [setting.name for setting in adjustable]
     if (name := match_name(text, names)) is None:
         problem = f"unknown setting {text!r}{did_you_mean(text, names)}" if text else "expected a setting and a value"
         raise UsageError(f"{problem}; choose from {', '.join(names)}")
-    return "=".join(parse_setting(msgspec.structs.replace(spec, toggle=adjustable), f"{name}={value.strip()}"))
+    return "=".join(parse_setting(msgspec.structs.replace(spec, settings=adjustable), f"{name}={value.strip()}"))
 
 
 def _parse_process(rest: str, spec: IncidentSpec) -> str:
@@ -237,8 +237,8 @@ def _parse_process(rest: str, spec: IncidentSpec) -> str:
 def visible_processes(spec: IncidentSpec) -> tuple[str, ...]:
     """Return the processes and backend servers that an operator can see. Link proxies are excluded."""
     return (
-        *(proc.name for proc in spec.proc),
-        *(server for name, backend in spec.backend.items() for server in server_names(name, backend)),
+        *(proc.name for proc in spec.processes),
+        *(server for name, backend in spec.backends.items() for server in server_names(name, backend)),
     )
 
 

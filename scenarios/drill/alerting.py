@@ -20,7 +20,7 @@ class AlertMonitor:
     """
 
     def __init__(self, spec: IncidentSpec, scale: float, page: Callable[[AlertFired], None]) -> None:
-        self._rules = spec.drill.alert
+        self._rules = spec.drill.alert_rules
         self._scale = scale
         self._page = page
         self._evaluators: list[AlertEvaluator] = []
@@ -55,7 +55,7 @@ class AlertMonitor:
         The time is capped at the end of the workload, after which every process is silent.
         """
         for evaluator in self._evaluators:
-            alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), over=complete)
+            alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=complete)
             if alert is not None:
                 self._page(alert)
 
@@ -66,7 +66,7 @@ class AlertMonitor:
         """
         if baseline:
             values = (
-                (evaluator.alert.measure, evaluator.metric_value(self._ended_ns)) for evaluator in self._evaluators
+                (evaluator.alert.expression, evaluator.metric_value(self._ended_ns)) for evaluator in self._evaluators
             )
             self.baselines = {measure: value for measure, value in values if value is not None}
         elif self._ended_ns:

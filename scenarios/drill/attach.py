@@ -98,7 +98,7 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
 
     def _introduction(self, role: Role) -> list[str]:
         """Return a new client's first lines. For an observer, they must not reveal the root cause."""
-        objective = f"service objective: {self._spec.seed.task}"
+        objective = f"service objective: {self._spec.report.task}"
         if role == "observer":
             return [objective]
         info = self._spec.scenario

@@ -21,20 +21,20 @@ def list_changes(
 
     A setting that differs from the previous batch is attributed to a release unless the trainee set it.
     """
-    setting_changes = [record for record in actions if record.deed.verb == Verb.MITIGATE]
+    setting_changes = [record for record in actions if record.action.verb == Verb.MITIGATE]
     changes = [
-        Change(record.at_s, "trainee", f"restarted {record.deed.what}")
+        Change(record.at_s, "trainee", f"restarted {record.action.argument}")
         for record in actions
-        if record.deed.verb == Verb.RESTART
+        if record.action.verb == Verb.RESTART
     ]
     changes += [
-        Change(record.at_s, "trainee", f"{record.deed.what} ({record.effect})", record.delayed_until_s)
+        Change(record.at_s, "trainee", f"{record.action.argument} ({record.result})", record.delayed_until_s)
         for record in setting_changes
     ]
     settings = [(batch.began_s, batch.ended_s, batch.settings) for batch in batches]
     settings += [(running_batch[0], inf, dict(running_batch[1]))] if running_batch is not None else []
     for (_, _, before), (began_s, ended_s, after) in pairwise(settings):
         changed = (f"{name}={value}" for name, value in after.items() if before.get(name) != value)
-        set_by_trainee = {record.deed.what for record in setting_changes if record.at_s <= ended_s}
+        set_by_trainee = {record.action.argument for record in setting_changes if record.at_s <= ended_s}
         changes += [Change(began_s, "release", text) for text in changed if text not in set_by_trainee]
     return tuple(sorted(changes, key=lambda change: change.at_s))

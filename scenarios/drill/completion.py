@@ -38,7 +38,7 @@ def complete_line(
     if not space:
         return tuple(word for word in USAGES if word.startswith(text.lower()))
     name, has_name, _ = rest.partition(" ")
-    adjustable = {setting.name: setting.values for setting in spec.toggle if not setting.staged}
+    adjustable = {setting.name: setting.values for setting in spec.settings if not setting.configures_failure}
     arguments = {
         "log": processes,
         Verb.RESTART: processes,
@@ -66,4 +66,4 @@ def explain_line(text: str, spec: IncidentSpec, plan: Plan) -> tuple[str, ...]:
         action = parse_action(text, spec, plan.choices)
     except UsageError as error:
         return (USAGES[name], str(error))
-    return (f"{name} {action.what}",)
+    return (f"{name} {action.argument}",)

@@ -43,7 +43,7 @@ class Console:
         journal = self._journal
         if not journal.alerts:
             return f"{journal.progress}; no alerts"
-        acknowledged = any(record.deed.verb == Verb.ACKNOWLEDGE for record in journal.actions)
+        acknowledged = any(record.action.verb == Verb.ACKNOWLEDGE for record in journal.actions)
         state = "acknowledged" if acknowledged else "not acknowledged"
         return f"{journal.progress}; last alert {journal.alerts[-1].name}, {state}"
 
@@ -61,15 +61,15 @@ class Console:
             raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
         effect = ""
         if action.verb == Verb.MITIGATE:
-            effect = self._driver.change_setting(action.what)
+            effect = self._driver.change_setting(action.argument)
         elif action.verb == Verb.RESTART:
-            effect = self._driver.restart(action.what)
+            effect = self._driver.restart(action.argument)
         elif action.verb == Verb.RESOLVE:
             effect = self._resolve()
         elif action.verb == Verb.HINT:
-            action = replace(action, what=self._next_hint())
+            action = replace(action, argument=self._next_hint())
         elif action.verb == Verb.PIN:
-            self._check_log_file(action.what)
+            self._check_log_file(action.argument)
         self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect))
         return effect
 
@@ -85,7 +85,9 @@ class Console:
     def resume(self) -> None:
         """Recompute `resolve_requested` after the journal was restored."""
         journal = self._journal
-        requested_s = max((record.at_s for record in journal.actions if record.deed.verb == Verb.RESOLVE), default=0.0)
+        requested_s = max(
+            (record.at_s for record in journal.actions if record.action.verb == Verb.RESOLVE), default=0.0
+        )
         before = [batch for batch in journal.affected if batch.ended_s <= requested_s]
         self.resolve_requested = bool(before) and before[-1].clean
 
@@ -95,7 +97,7 @@ class Console:
             raise UsageError(f"unknown log file {file!r}{did_you_mean(file, known)}; choose from {', '.join(known)}")
 
     def _next_hint(self) -> str:
-        given = sum(record.deed.verb == Verb.HINT for record in self._journal.actions)
+        given = sum(record.action.verb == Verb.HINT for record in self._journal.actions)
         if given == len(self._hints):
             raise UsageError("hint: you have used all the hints")
         return self._hints[given]

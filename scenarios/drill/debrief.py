@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster.text.escaping import escape_markdown, markdown_code
-from scenarios.card.model import Drill, IncidentSpec
+from scenarios.card.model import DrillSpec, IncidentSpec
 from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
 from scenarios.drill.effects import SERVED_TOLERANCE
@@ -30,7 +30,7 @@ from scenarios.drill.scoring import (
     format_violations,
     preventable_batches,
 )
-from scenarios.records import HAND, Records, RecordsBroken
+from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired, fault_name
 
 NO_ALERT = "no alert fired"
@@ -38,8 +38,8 @@ NO_ALERT = "no alert fired"
 
 def build_timeline(log: DrillLog) -> list[tuple[float, str]]:
     """Return the timeline as (seconds, text): pages, actions, batches, releases and instructor remarks."""
-    events = [(alert.at_s, f"PAGE {alert.name}: {alert.says}") for alert in _pages(log)]
-    events += [(record.at_s, record.description) for record in log.deeds]
+    events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in _pages(log)]
+    events += [(record.at_s, record.description) for record in log.actions]
     events += [(batch.ended_s, f"batch {batch.number}: {describe_batch(batch)}") for batch in log.batches]
     events += _releases(log)
     events += [(remark.at_s, f"instructor {remark.kind}: {remark.text}") for remark in log.remarks]
@@ -51,7 +51,7 @@ def _releases(log: DrillLog) -> Iterator[tuple[float, str]]:
     harmless = {release.setting for release in log.plan.releases}
     incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
     harmful: dict[float, list[str]] = {}
-    for change in list_changes(log.batches, log.deeds):
+    for change in list_changes(log.batches, log.actions):
         if change.author == "release" and change.text in harmless:
             yield change.at_s, f"release: {change.text} (unrelated to the incident)"
         elif change.author == "release":
@@ -78,7 +78,7 @@ def format_points(score: Score) -> str:
 
 def describe_evidence(log: DrillLog) -> str:
     """Describe the pinned log files and the files that show the root cause."""
-    pinned = dict.fromkeys(record.deed.what for record in log.deeds if record.deed.verb == Verb.PIN)
+    pinned = dict.fromkeys(record.action.argument for record in log.actions if record.action.verb == Verb.PIN)
     evidence_files = sorted(
         {file for batch in log.batches if batch.affected for file in batch.evidence_files if "/" in file}
     )
@@ -87,7 +87,7 @@ def describe_evidence(log: DrillLog) -> str:
 
 
 def describe_key_signal(spec: IncidentSpec) -> str:
-    return f"Key signal: {' '.join(spec.drill.telltale.split())}."
+    return f"Key signal: {' '.join(spec.drill.key_evidence.split())}."
 
 
 def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
@@ -95,7 +95,7 @@ def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
     return next(
         (
             diagnosis.why_not
-            for diagnosis in spec.drill.diagnosis
+            for diagnosis in spec.drill.diagnoses
             if root_cause_id in (diagnosis.id, *diagnosis.formerly, diagnosis.text)
         ),
         "",
@@ -104,11 +104,11 @@ def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
 
 def describe_changed_settings(log: DrillLog, spec: IncidentSpec) -> list[str]:
     """Return the last value of each setting that the trainee changed, with its help text, as Markdown."""
-    helps = {toggle.name: toggle.help for toggle in spec.toggle}
+    helps = {toggle.name: toggle.help for toggle in spec.settings}
     last = {
-        record.deed.what.partition("=")[0]: record.deed.what
-        for record in log.deeds
-        if record.deed.verb == Verb.MITIGATE
+        record.action.argument.partition("=")[0]: record.action.argument
+        for record in log.actions
+        if record.action.verb == Verb.MITIGATE
     }
     return [f"{markdown_code(setting)}: {escape_markdown(helps.get(name, ''))}" for name, setting in last.items()]
 
@@ -162,15 +162,15 @@ def measure_effects(log: DrillLog) -> list[ObservedEffect]:
     """Return the effect of each setting change, grouped by the first batch that ran with it."""
     affected = [batch for batch in log.batches if batch.affected and not batch.invalid]
     effects: dict[int, ObservedEffect] = {}
-    for record in (record for record in log.deeds if record.deed.verb == Verb.MITIGATE):
+    for record in (record for record in log.actions if record.action.verb == Verb.MITIGATE):
         after = next((batch for batch in affected if batch.began_s >= record.effective_s), None)
         before = next((batch for batch in reversed(affected) if batch.ended_s <= record.at_s), None)
         number = after.number if after is not None else 0
         if number in effects:
-            effects[number] = effects[number]._replace(settings=(*effects[number].settings, record.deed.what))
+            effects[number] = effects[number]._replace(settings=(*effects[number].settings, record.action.argument))
             continue
         effects[number] = ObservedEffect(
-            (record.deed.what,),
+            (record.action.argument,),
             before.violations if before is not None else None,
             after.violations if after is not None else None,
             before.served if before is not None else 1.0,
@@ -186,18 +186,18 @@ def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
     try:
         landed = [
             line
-            for line in Records(Path(batch.run_dir)).faults()
-            if line.get("phase") == "landed" and line.get("on") != HAND
+            for line in Records(Path(batch.run_dir)).fault_log()
+            if line.get("phase") == "landed" and line.get("on") != MANUAL_TRIGGER
         ]
         return tuple(dict.fromkeys(f"{fault_name(line['do'])} {line['target']}" for line in landed))
-    except RecordsBroken:
+    except RecordsDamaged:
         return ()
 
 
-def describe_impact(log: DrillLog, score: Score, drill: Drill) -> str:
+def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
     """Describe the customer impact: the violations, and the share that the trainee could have prevented."""
     impact = score.impact
-    ack_target_s = drill.par_detect_s * log.target_multiplier
+    ack_target_s = drill.target_detect_s * log.target_multiplier
     affected = [batch for batch in log.batches if batch.affected]
     if affected and all(batch.invalid for batch in affected):
         return "no affected batch could be scored"
@@ -216,7 +216,7 @@ def describe_impact(log: DrillLog, score: Score, drill: Drill) -> str:
 
 def last_note(log: DrillLog) -> str:
     """Return the trainee's last note, or ""."""
-    return next((record.deed.what for record in reversed(log.deeds) if record.deed.verb == Verb.NOTE), "")
+    return next((record.action.argument for record in reversed(log.actions) if record.action.verb == Verb.NOTE), "")
 
 
 def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
@@ -239,15 +239,15 @@ def _postmortem(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     yield f"- {format_violations(score.impact.violations)} in {where}.{remediation}"
     first_alert = log.alerts[0] if log.alerts else None
     yield (
-        f"- Detected by {escape_markdown(f'{first_alert.name}: {first_alert.says}')}.\n"
+        f"- Detected by {escape_markdown(f'{first_alert.name}: {first_alert.message}')}.\n"
         if first_alert is not None
         else f"- {NO_ALERT.capitalize()}.\n"
     )
     yield "## Timeline\n\n| Time | Event |\n|---|---|"
     yield from (f"| {at_s:.0f} s | {escape_markdown(text)} |" for at_s, text in build_timeline(log))
-    cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {describe_key_signal(spec)}"
+    cause = f"{log.plan.root_cause[:1].upper()}{log.plan.root_cause[1:]}. {describe_key_signal(spec)}"
     yield f"\n## Root cause\n\n{escape_markdown(cause)}\n"
-    if score.diagnosis and not score.right:
+    if score.diagnosis and not score.is_diagnosis_correct:
         reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
         aside = f" ({escape_markdown(reason)})" if reason else ""
         yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{aside}\n"
@@ -255,6 +255,6 @@ def _postmortem(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     yield from (f"- {part} points" for part in format_points(score).split(" · "))
     yield "\n## Action items\n"
     yield from (f"- [x] {change}" for change in describe_changed_settings(log, spec))
-    yield from (f"- [ ] {escape_markdown(action)}" for action in spec.drill.right_actions)
+    yield from (f"- [ ] {escape_markdown(action)}" for action in spec.drill.fixing_actions)
     yield "- [ ] TODO: remediate affected customers\n- [ ] TODO: check other services for the same configuration"
     yield f"\n## Lessons learned\n\n{escape_markdown(' '.join(spec.drill.lesson.split()))}"

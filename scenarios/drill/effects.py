@@ -69,20 +69,20 @@ class Effects(msgspec.Struct, frozen=True):
     format: int
     slug: str
     seed: int
-    untouched: Measurement
-    alone: tuple[Measurement, ...]
-    cure: Settings
-    here: bool = True
+    unmitigated: Measurement = msgspec.field(name="untouched")
+    single_settings: tuple[Measurement, ...] = msgspec.field(name="alone")
+    minimal_fix: Settings = msgspec.field(name="cure")
+    measured_locally: bool = msgspec.field(default=True, name="here")
     harmless: Settings = ()
-    again: tuple[int, ...] = ()
+    repeat_violations: tuple[int, ...] = msgspec.field(default=(), name="again")
 
     @property
     def neutral_settings(self) -> Settings:
         """The settings that alone change neither the violations nor the served share, and that the fix does not use."""
-        fix_names = {setting.partition("=")[0] for setting in self.cure}
+        fix_names = {setting.partition("=")[0] for setting in self.minimal_fix}
         alone = (
             measurement
-            for measurement in self.alone
+            for measurement in self.single_settings
             if self.classify(measurement) is Rating.NONE and self._matches_unmitigated(measurement)
         )
         return tuple(
@@ -93,7 +93,7 @@ class Effects(msgspec.Struct, frozen=True):
 
     def _matches_unmitigated(self, measurement: Measurement) -> bool:
         lowest, highest = self._noise_range
-        before = self.untouched
+        before = self.unmitigated
         return (
             measurement.verdict == before.verdict
             and lowest <= measurement.violations <= highest
@@ -103,19 +103,19 @@ class Effects(msgspec.Struct, frozen=True):
     @property
     def _noise_range(self) -> tuple[int, int]:
         """The lowest and highest violation counts of the unmodified broken variant."""
-        counts = (self.untouched.violations, *self.again)
+        counts = (self.unmitigated.violations, *self.repeat_violations)
         return min(counts), max(counts)
 
     def classify(self, measurement: Measurement) -> Rating:
         """Classify the effect of a single setting."""
         if measurement.is_fix:
             return Rating.FIXES
-        if {*measurement.settings} & {*self.cure}:
+        if {*measurement.settings} & {*self.minimal_fix}:
             return Rating.PART_OF_FIX
         lowest, highest = self._noise_range
         if (
             measurement.violations >= (1 + SIGNIFICANT_CHANGE) * max(1, highest)
-            or measurement.served <= (1 - SIGNIFICANT_CHANGE) * self.untouched.served
+            or measurement.served <= (1 - SIGNIFICANT_CHANGE) * self.unmitigated.served
         ):
             return Rating.WORSENS
         return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
@@ -124,10 +124,10 @@ class Effects(msgspec.Struct, frozen=True):
         """Describe a change in the served share, such as "71% served, 41% unmitigated"; "" if it is irrelevant."""
         if (
             self.classify(measurement) is Rating.NONE
-            or abs(measurement.served - self.untouched.served) <= SERVED_TOLERANCE
+            or abs(measurement.served - self.unmitigated.served) <= SERVED_TOLERANCE
         ):
             return ""
-        return f"{measurement.served:.0%} served, {self.untouched.served:.0%} unmitigated"
+        return f"{measurement.served:.0%} served, {self.unmitigated.served:.0%} unmitigated"
 
 
 def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
@@ -136,7 +136,7 @@ def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
     if served_metric is None or outcome.verdict == "ERROR":
         return 1.0
     return round(
-        min(1.0, evaluate_metric(served_metric.measure, Records(Path(outcome.run_dir))) / served_metric.cured), 3
+        min(1.0, evaluate_metric(served_metric.expression, Records(Path(outcome.run_dir))) / served_metric.fixed), 3
     )
 
 
@@ -147,9 +147,9 @@ def measure_run(spec: IncidentSpec, settings: Settings, outcome: Outcome) -> Mea
 def fixed_settings(spec: IncidentSpec) -> Settings:
     """Return the settings that a trainee would have to change to reach the fixed variant."""
     return tuple(
-        f"{setting.name}={setting.canonical}"
-        for setting in spec.toggle
-        if setting.canonical != setting.broken and not setting.staged
+        f"{setting.name}={setting.fixed}"
+        for setting in spec.settings
+        if setting.fixed != setting.broken and not setting.configures_failure
     )
 
 
@@ -186,13 +186,13 @@ def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Ef
 def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
     """Return the minimal fix from the shipped effects, or () if none was measured."""
     found = load_effects(None, slug, warn)
-    return found.cure if found is not None else ()
+    return found.minimal_fix if found is not None else ()
 
 
 def load_shipped(slug: str) -> Effects | None:
     """Read the effects shipped with the incident, if any. Raise `UsageError` for an unusable file."""
     found = _read(incident_file(slug, SHIPPED_FILE))
-    return msgspec.structs.replace(found, here=False) if found is not None else None
+    return msgspec.structs.replace(found, measured_locally=False) if found is not None else None
 
 
 def read(folder: Path | None, slug: str) -> Effects | None:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import plan as incident_plan
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.alerting import AlertMonitor
@@ -25,7 +25,7 @@ from scenarios.drill.session import DrillSession
 
 def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
     """Return the incident spec for a drill. The lab drill's spec is generated from the seed."""
-    return faults.build_spec(seed) if slug == faults.LAB else load(slug).card
+    return faults.build_spec(seed) if slug == faults.LAB else load_incident(slug).spec
 
 
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:

@@ -63,7 +63,7 @@ class SavedDrill(msgspec.Struct, frozen=True):
     @property
     def succeeded(self) -> bool:
         """Whether the trainee finished, restored the service and found the root cause."""
-        return self.ended and self.score.recovered and self.score.right
+        return self.ended and self.score.recovered and self.score.is_diagnosis_correct
 
 
 class ResumeState(msgspec.Struct, frozen=True):

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec, resolve_settings
-from scenarios.card.view import KINDS
+from scenarios.card.view import KIND_FIELD_BY_FOLDER
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.driver import ResultCallback
@@ -40,7 +40,7 @@ def baseline_omissions(spec: IncidentSpec) -> tuple[str, ...]:
     Nothing is omitted if the settings alone cause the incident. The baseline then runs the fixed variant and differs
     only in its settings.
     """
-    return ("faults",) if spec.fault or not baseline_uses_fixed_variant(spec) else ()
+    return ("faults",) if spec.faults or not baseline_uses_fixed_variant(spec) else ()
 
 
 class IncidentDriver:
@@ -88,7 +88,9 @@ class IncidentDriver:
         """Restore the alert baselines and the trainee's setting changes from a checkpoint."""
         self._monitor.baselines = dict(checkpoint.resume_state.alert_baselines)
         self._overrides = dict(
-            record.deed.what.split("=", 1) for record in checkpoint.log.deeds if record.deed.verb == Verb.MITIGATE
+            record.action.argument.split("=", 1)
+            for record in checkpoint.log.actions
+            if record.action.verb == Verb.MITIGATE
         )
 
     def observe(self, *, live: bool = False) -> BatchObservation:
@@ -132,7 +134,7 @@ class IncidentDriver:
             journal.now_s(),
             outcome.verdict,
             outcome.violations.count,
-            outcome.toggles,
+            outcome.settings,
             outcome.run_dir,
             self._evidence_files(outcome),
             share,
@@ -143,9 +145,9 @@ class IncidentDriver:
         files = {
             record.partition(".jsonl")[0] for evidence in outcome.violations.evidence for record in evidence.records
         }
-        files |= {*self._spec.drill.shown_by}
+        files |= {*self._spec.drill.evidence_logs}
         if self._spec.window is not None:  # names the process whose fault causes the violations
-            files |= {f"{folder}/{self._spec.window.process}" for folder in KINDS}
+            files |= {f"{folder}/{self._spec.window.process}" for folder in KIND_FIELD_BY_FOLDER}
         return tuple(sorted(files))
 
     @property
@@ -163,7 +165,7 @@ class IncidentDriver:
             return False
         first = affected[0]
         changed_early = any(
-            record.deed.verb == Verb.MITIGATE and record.at_s < first.ended_s for record in self._journal.actions
+            record.action.verb == Verb.MITIGATE and record.at_s < first.ended_s for record in self._journal.actions
         )
         return changed_early or first.settings != self._planned_settings(self._first_affected)
 
@@ -234,7 +236,7 @@ class IncidentDriver:
         elif records.file == "phases.jsonl":
             for line in records.lines:
                 self._enter_phase(line["phase"], line["mono_ns"])
-        elif records.file.partition("/")[0] in KINDS:
+        elif records.file.partition("/")[0] in KIND_FIELD_BY_FOLDER:
             self._monitor.add_records(records)
 
     def _enter_phase(self, phase: str, at_ns: int) -> None:
@@ -269,7 +271,7 @@ class IncidentDriver:
             settings = self._planned_settings(batch) | self._overrides | {name: value}
             resolve_settings(self._spec, "broken", (f"{other}={current}" for other, current in settings.items()))
         self._overrides[name] = value
-        is_live = next(toggle.hot for toggle in self._spec.toggle if toggle.name == name)
+        is_live = next(toggle.is_live for toggle in self._spec.settings if toggle.name == name)
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return "applied immediately"

@@ -95,13 +95,13 @@ class Journal:
     def page(self, alert: AlertFired) -> None:
         """Record an alert at the current time and page the trainee."""
         self.alerts.append(replace(alert, at_s=self.now_s()))
-        self.announce(f"PAGE  {alert.name}: {alert.says}")
+        self.announce(f"PAGE  {alert.name}: {alert.message}")
         self.paged.set()
 
     def restore(self, log: DrillLog, plan: Plan, observations: Sequence[BatchObservation]) -> None:
         """Load an interrupted drill, with one observation per batch, and continue its clock."""
         self.batches = [*log.batches]
-        self.actions = [*log.deeds]
+        self.actions = [*log.actions]
         self.alerts = [*log.alerts]
         self.remarks = [*log.remarks]
         if self.batches:

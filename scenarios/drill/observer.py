@@ -13,14 +13,16 @@ from pathlib import Path
 from typing import Any
 
 from scenarios.card.model import IncidentSpec
-from scenarios.card.view import KINDS, field, format_value
+from scenarios.card.view import KIND_FIELD_BY_FOLDER, field, format_value
 from scenarios.drill.actions import visible_processes
 from scenarios.drill.observations import NS, BatchObservation, ObservedLine, ObservedProcess
 from scenarios.verdict.metrics import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
-_BOOKKEEPING_FIELDS = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
+_BOOKKEEPING_FIELDS = frozenset(
+    {"time", "process", "prev_sha", "seq", "row", "index", "request", *KIND_FIELD_BY_FOLDER.values()}
+)
 # Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
 _IS_UP_AFTER = {"started": True, "continued": True, "stopped": True, "exited": False}
 # Display names of stored record kinds. Any other kind is shown with spaces in place of its dots.
@@ -57,7 +59,7 @@ class RunObserver:
 
     def __init__(self, spec: IncidentSpec) -> None:
         self._visible_processes = frozenset(visible_processes(spec))
-        self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in spec.fault)
+        self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in spec.faults)
         self._setup_ns = self._began_ns = self._ended_ns = 0
         self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
@@ -72,7 +74,7 @@ class RunObserver:
                 self._add_phase(str(line.get("phase", "")), int(line.get("mono_ns", 0)))
         elif records.file == "supervisor.jsonl":
             self._process_events += [line for line in records.lines if line.get("process") in self._visible_processes]
-        elif folder in KINDS and name in self._visible_processes:
+        elif folder in KIND_FIELD_BY_FOLDER and name in self._visible_processes:
             for record in (read_record(folder, name, line) for line in records.lines if line):
                 if record.kind not in self._failpoints | _INJECTION_EVENTS:
                     self._add_record(record)
@@ -101,7 +103,9 @@ class RunObserver:
         until_ns = self._ended_ns or now_ns
         self._lines.sort(key=lambda line: line.at_ns)
         written = {line.file for line in self._lines}
-        files = tuple(sorted(written, key=lambda file: (list(KINDS).index(file.partition("/")[0]), file)))
+        files = tuple(
+            sorted(written, key=lambda file: (list(KIND_FIELD_BY_FOLDER).index(file.partition("/")[0]), file))
+        )
         processes = tuple(self._processes(until_ns))
         setup_ns = self._setup_ns or next((line.at_ns for line in self._lines), 0)
         counts = dict(sorted(self._counts.items()))

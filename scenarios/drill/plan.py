@@ -96,7 +96,7 @@ class Plan(msgspec.Struct, frozen=True):
     level: int
     batches: tuple[Batch, ...]
     choice_texts: tuple[str, ...] = msgspec.field(name="answers")
-    right: str
+    root_cause: str = msgspec.field(name="right")
     releases: tuple[Release, ...] = ()
     choices: tuple[Choice, ...] = ()
     root_cause_id: str = msgspec.field(default="", name="right_id")
@@ -104,12 +104,12 @@ class Plan(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         if not self.choices:  # saved before root causes had ids: the stored text serves as the id
             force_setattr(self, "choices", tuple(Choice(text, text) for text in self.choice_texts))
-            force_setattr(self, "root_cause_id", self.right)
+            force_setattr(self, "root_cause_id", self.root_cause)
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
     """Return whether baseline batches run the fixed variant, so that a setting change triggers the incident."""
-    return spec.drill.before == _FIXED_BASELINE
+    return spec.drill.baseline_variant == _FIXED_BASELINE
 
 
 def plan_incident_drill(
@@ -132,7 +132,7 @@ def plan_incident_drill(
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     similar = sorted((other for other in others if other.slug != spec.slug), key=lambda other: _distance(spec, other))
     correct = Choice.from_diagnosis(spec.drill.root_cause)
-    wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnosis if not diagnosis.right]
+    wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
     wrong += [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
     choices = [correct, *wrong[: difficulty.choice_count - 2], FALSE_ALARM]
     rng.shuffle(choices)

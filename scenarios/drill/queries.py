@@ -59,8 +59,8 @@ def run_query(
         case "settings":
             return [
                 f"  {setting.name}={settings[setting.name]}  ({', '.join(setting.values)})  {setting.help}"
-                for setting in spec.toggle
-                if not setting.staged
+                for setting in spec.settings
+                if not setting.configures_failure
             ]
         case "changes":
             return [f"  {change.at_s:6.0f} s  {change.author_label}  {change.text}" for change in changes] or [

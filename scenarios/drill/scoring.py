@@ -14,7 +14,7 @@ from math import log2
 import msgspec
 from msgspec.structs import force_setattr
 
-from scenarios.card.model import Drill
+from scenarios.card.model import DrillSpec
 from scenarios.drill.actions import DrillAction, Verb, command_name
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
@@ -113,8 +113,8 @@ class ActionRecord(msgspec.Struct, frozen=True):
     """
 
     at_s: float
-    deed: DrillAction
-    effect: str = ""
+    action: DrillAction = msgspec.field(name="deed")
+    result: str = msgspec.field(default="", name="effect")
     delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
 
     @property
@@ -125,9 +125,9 @@ class ActionRecord(msgspec.Struct, frozen=True):
     @property
     def description(self) -> str:
         """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`."""
-        has_free_text = self.deed.verb in (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT)
-        command = command_name(self.deed.verb) + (":" if has_free_text else "")
-        return " ".join(filter(None, (command, self.deed.what, self.effect and f"({self.effect})")))
+        has_free_text = self.action.verb in (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT)
+        command = command_name(self.action.verb) + (":" if has_free_text else "")
+        return " ".join(filter(None, (command, self.action.argument, self.result and f"({self.result})")))
 
 
 class Remark(msgspec.Struct, frozen=True):
@@ -150,7 +150,7 @@ class DrillLog(msgspec.Struct, frozen=True):
 
     plan: Plan
     batches: tuple[BatchResult, ...]
-    deeds: tuple[ActionRecord, ...]
+    actions: tuple[ActionRecord, ...] = msgspec.field(name="deeds")
     alerts: tuple[AlertFired, ...]
     unmitigated_violations: int = msgspec.field(name="untouched")
     target_multiplier: float = msgspec.field(default=1.0, name="pars")
@@ -160,7 +160,7 @@ class DrillLog(msgspec.Struct, frozen=True):
     def duration_s(self) -> float:
         """The time of the last recorded event."""
         event_times = (
-            *(record.at_s for record in self.deeds),
+            *(record.at_s for record in self.actions),
             *(alert.at_s for alert in self.alerts),
             *(remark.at_s for remark in self.remarks),
         )
@@ -217,7 +217,7 @@ class Score(msgspec.Struct, frozen=True):
     times: ResponseTimes
     impact: CustomerImpact = msgspec.field(name="harm")
     diagnosis: str
-    right: bool
+    is_diagnosis_correct: bool = msgspec.field(name="right")
     recovered: bool
     unscored_reason: str = msgspec.field(default="", name="unscored")
     hints: int = 0
@@ -230,17 +230,17 @@ class Score(msgspec.Struct, frozen=True):
 
 def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
     """Return the diagnosis that counts: the last one given."""
-    return next((record for record in reversed(actions) if record.deed.verb == Verb.DIAGNOSE), None)
+    return next((record for record in reversed(actions) if record.action.verb == Verb.DIAGNOSE), None)
 
 
-def score_drill(log: DrillLog, drill: Drill) -> Score:
+def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
     """Grade a drill against the target times of its incident spec."""
     valid = [batch for batch in log.batches if not batch.invalid]
     affected = [batch for batch in valid if batch.affected]
     page_s = log.alerts[0].at_s if log.alerts else None
     since_s = recovered_since(affected)
-    diagnosis = last_diagnosis(log.deeds)
-    correct = diagnosis is not None and diagnosis.deed.root_cause_id == log.plan.root_cause_id
+    diagnosis = last_diagnosis(log.actions)
+    correct = diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
     times = _times(log, page_s, _recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
     preventable = preventable_batches(log, drill)
     impact = _customer_impact(log, affected, preventable)
@@ -249,27 +249,30 @@ def score_drill(log: DrillLog, drill: Drill) -> Score:
         # No points if the drill ended unrecovered before any batch was preventable.
         IMPACT_PART: 1 - min(1.0, impact.preventable_share) if preventable or since_s is not None else 0.0,
         RECOVERY_PART: _score_for_time(
-            times.recover_s, RECOVERY_TARGET_FACTOR * drill.par_recover_s * log.target_multiplier
+            times.recover_s, RECOVERY_TARGET_FACTOR * drill.target_recover_s * log.target_multiplier
         ),
         DIAGNOSIS_PART: float(correct),
         EVIDENCE_PART: float(
-            any(record.deed.verb == Verb.PIN and record.deed.what.startswith(evidence_files) for record in log.deeds)
+            any(
+                record.action.verb == Verb.PIN and record.action.argument.startswith(evidence_files)
+                for record in log.actions
+            )
         ),
-        ACK_PART: _score_for_time(times.acknowledge_s, drill.par_detect_s * log.target_multiplier),
+        ACK_PART: _score_for_time(times.acknowledge_s, drill.target_detect_s * log.target_multiplier),
     }
     parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
-    hints = sum(record.deed.verb == Verb.HINT for record in log.deeds)
+    hints = sum(record.action.verb == Verb.HINT for record in log.actions)
     return Score(
         total=max(0, round(sum(parts.values())) - HINT_COST * hints),
         parts={name: round(part, 1) for name, part in parts.items()},
         times=times,
         impact=impact,
-        diagnosis=diagnosis.deed.what if diagnosis else "",
-        right=correct,
+        diagnosis=diagnosis.action.argument if diagnosis else "",
+        is_diagnosis_correct=correct,
         recovered=since_s is not None,
         unscored_reason=_unscored_reason(log, affected),
         hints=hints,
-        diagnosis_id=diagnosis.deed.root_cause_id if diagnosis else "",
+        diagnosis_id=diagnosis.action.root_cause_id if diagnosis else "",
     )
 
 
@@ -293,7 +296,7 @@ def _recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | Non
         return None
     first = _final_clean_streak(affected)[0]
     return max(
-        (record.at_s for record in log.deeds if record.deed.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
+        (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
         default=first.began_s,
     )
 
@@ -301,7 +304,7 @@ def _recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | Non
 def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:
     if page_s is None:
         return ResponseTimes()
-    acked_s = next((record.at_s for record in log.deeds if record.deed.verb == Verb.ACKNOWLEDGE), None)
+    acked_s = next((record.at_s for record in log.actions if record.action.verb == Verb.ACKNOWLEDGE), None)
     return ResponseTimes(
         page_s=round(page_s, 1),
         acknowledge_s=_seconds_since(acked_s, page_s),
@@ -314,9 +317,9 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
     return None if at_s is None else round(max(0.0, at_s - since_s), 1)
 
 
-def preventable_batches(log: DrillLog, drill: Drill) -> list[BatchResult]:
+def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
     """Return the affected batches that started after the ack target time, or all of them if no alert fired."""
-    from_s = log.alerts[0].at_s + drill.par_detect_s * log.target_multiplier if log.alerts else 0.0
+    from_s = log.alerts[0].at_s + drill.target_detect_s * log.target_multiplier if log.alerts else 0.0
     return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
 
 

@@ -16,24 +16,24 @@ from cluster.commands.model import Command, Skew
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError
 from scenarios.card.faults import Fault
-from scenarios.faults.log import FaultLog, Later, Step
+from scenarios.faults.log import CallLater, FaultLog, FaultStep
 from scenarios.lines import now_ns
-from scenarios.records import HAND
+from scenarios.records import MANUAL_TRIGGER
 
 
 class ClockFaults:
     """Tracks the active skews. `send_skew(process, skew_ms)` sends an offset, and `on_skew_applied` gets the reply."""
 
-    def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], later: Later) -> None:
+    def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], later: CallLater) -> None:
         self._log = log
         self._send_skew = send_skew
         self._later = later
-        self._active_steps: dict[str, list[Step]] = {}
-        self._manual_steps: list[Step] = []
+        self._active_steps: dict[str, list[FaultStep]] = {}
+        self._manual_steps: list[FaultStep] = []
         # Process -> (total skew sent, step, whether the step begins or ends).
-        self._unconfirmed: dict[str, list[tuple[float, Step, bool]]] = {}
+        self._unconfirmed: dict[str, list[tuple[float, FaultStep, bool]]] = {}
 
-    def execute(self, command: Command, create_step: Callable[..., Step], skewable: Container[str]) -> str:
+    def execute(self, command: Command, create_step: Callable[..., FaultStep], skewable: Container[str]) -> str:
         """Execute and describe a manual `skew`; return "" for other commands. Raise `UsageError` for a bad target."""
         if not isinstance(command, Skew):
             return ""
@@ -44,7 +44,7 @@ class ClockFaults:
                 )
         skew_ms = command.skew_us / 1_000
         ms = command.for_us / 1_000 if command.for_us else None
-        fault = Fault(do="skew", target=" ".join(command.targets), on=HAND, skew_ms=skew_ms)
+        fault = Fault(do="skew", target=" ".join(command.targets), on=MANUAL_TRIGGER, skew_ms=skew_ms)
         step = create_step(fault, ms=ms, skew_ms=skew_ms)
         self._manual_steps.append(step)
         self.begin(step, command.targets)
@@ -59,7 +59,7 @@ class ClockFaults:
             self._end(step)
         return f"heal {', '.join(step.fault.target for step in active)}" if active else ""
 
-    def begin(self, step: Step, names: Iterable[str]) -> None:
+    def begin(self, step: FaultStep, names: Iterable[str]) -> None:
         """Start a skew step on the named processes."""
         names = tuple(names)
         self._log.begin(step, names)
@@ -67,14 +67,14 @@ class ClockFaults:
             self._active_steps.setdefault(name, []).append(step)
             self._request(name, step, is_start=True)
 
-    def skewed(self, name: str, skew_ms: float) -> None:
+    def on_skew_applied(self, name: str, skew_ms: float) -> None:
         """Handle a process's acknowledgement, which confirms every request up to the one with this offset."""
         pending = self._unconfirmed.get(name, [])
         while pending:
             skew, step, is_start = pending.pop(0)
             if not is_start:
-                self._log.ended(step, name, now_ns() // 1_000)
-            elif self._log.landed(step, name, now_ns() // 1_000) and step.ms is not None:
+                self._log.confirm_end(step, name, now_ns() // 1_000)
+            elif self._log.confirm_start(step, name, now_ns() // 1_000) and step.ms is not None:
                 self._later(step.ms, lambda step=step: self._end(step))  # type: ignore[misc]
             if skew == skew_ms:
                 return
@@ -84,13 +84,13 @@ class ClockFaults:
         if self._active_steps.get(name):
             self._send_skew(name, self._skew_ms(name))
 
-    def _end(self, step: Step) -> None:
+    def _end(self, step: FaultStep) -> None:
         for name, steps in self._active_steps.items():
             if step in steps:
                 steps.remove(step)
                 self._request(name, step, is_start=False)
 
-    def _request(self, name: str, step: Step, *, is_start: bool) -> None:
+    def _request(self, name: str, step: FaultStep, *, is_start: bool) -> None:
         self._unconfirmed.setdefault(name, []).append((self._skew_ms(name), step, is_start))
         self._send_skew(name, self._skew_ms(name))
 

@@ -13,9 +13,9 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 
-from scenarios.card.faults import RESPONSE_VERBS, Fault
+from scenarios.card.faults import RESPONSE_FAULTS, Fault
 from scenarios.card.links import ActiveLinkFault, LinkRule, Pair, ResponseFault, rules_by_link
-from scenarios.faults.log import FaultLog, Later, Step
+from scenarios.faults.log import CallLater, FaultLog, FaultStep
 from scenarios.lines import now_ns
 
 
@@ -36,15 +36,15 @@ class LinkInjector(Protocol):
 class LinkFaults:
     """Tracks the active link faults of a run and keeps all injectors up to date."""
 
-    def __init__(self, log: FaultLog, injectors: Iterable[LinkInjector], later: Later) -> None:
+    def __init__(self, log: FaultLog, injectors: Iterable[LinkInjector], later: CallLater) -> None:
         self._log = log
         self._injectors = tuple(injectors)
         self._later = later
-        self._active: dict[Step, ActiveLinkFault] = {}
+        self._active: dict[FaultStep, ActiveLinkFault] = {}
         self._resets: Counter[Pair] = Counter()
         self._version = 0
         # Injector -> (rules version, step, whether that version starts or ends the step).
-        self._unconfirmed: dict[str, list[tuple[int, Step, bool]]] = {}
+        self._unconfirmed: dict[str, list[tuple[int, FaultStep, bool]]] = {}
 
     @property
     def pairs(self) -> frozenset[Pair]:
@@ -65,7 +65,7 @@ class LinkFaults:
     def _rules_of(self, injector: LinkInjector) -> dict[Pair, LinkRule]:
         return {pair: rule for pair, rule in self.rules.items() if pair in injector.pairs}
 
-    def begin(self, step: Step, pairs: frozenset[Pair]) -> None:
+    def begin(self, step: FaultStep, pairs: frozenset[Pair]) -> None:
         """Start a step on the links `pairs`, and send the new rules to the affected injectors."""
         if step.fault.do == "reset":
             self._resets.update(pairs)
@@ -74,7 +74,7 @@ class LinkFaults:
         self._log.begin(step, [injector.name for injector in self._injectors if injector.pairs & pairs])
         self._apply(step, pairs, is_start=True)
 
-    def _apply(self, step: Step, pairs: frozenset[Pair], *, is_start: bool) -> None:
+    def _apply(self, step: FaultStep, pairs: frozenset[Pair], *, is_start: bool) -> None:
         self._version += 1
         affected = [injector for injector in self._injectors if injector.pairs & pairs]
         if not affected:
@@ -90,16 +90,16 @@ class LinkFaults:
         for _, step, starts in (entry for entry in pending if entry[0] <= version):
             self._confirm(step, injector, at_us, is_start=starts)
 
-    def _confirm(self, step: Step, injector: str, at_us: int, *, is_start: bool) -> None:
+    def _confirm(self, step: FaultStep, injector: str, at_us: int, *, is_start: bool) -> None:
         if not is_start:
-            self._log.ended(step, injector, at_us)
-        elif self._log.landed(step, injector, at_us) and step.undone_after_ms is not None:
+            self._log.confirm_end(step, injector, at_us)
+        elif self._log.confirm_start(step, injector, at_us) and step.undone_after_ms is not None:
             self._later(step.undone_after_ms, lambda: self._undo(step))
 
-    def _undo(self, step: Step) -> None:
+    def _undo(self, step: FaultStep) -> None:
         self.end(step)
 
-    def end(self, step: Step) -> bool:
+    def end(self, step: FaultStep) -> bool:
         """End a step. Return False if it had already ended."""
         active = self._active.pop(step, None)
         if active is not None:
@@ -112,10 +112,10 @@ def values_of(fault: Fault) -> tuple[str, ...]:
     return next(iter(fault.where.values()), ("",))
 
 
-def _active_fault(step: Step, pairs: frozenset[Pair]) -> ActiveLinkFault:
+def _active_fault(step: FaultStep, pairs: frozenset[Pair]) -> ActiveLinkFault:
     fault = step.fault
     response_fault = None
-    if fault.do in RESPONSE_VERBS:
+    if fault.do in RESPONSE_FAULTS:
         hold_ms = step.ms if fault.do == "hold_response" else None
         response_fault = ResponseFault(
             step.index, next(iter(fault.where), ""), values_of(fault), fault.hits, fault.method, hold_ms

@@ -20,19 +20,19 @@ from typing import Any
 
 import msgspec
 
-from scenarios.card.faults import LINK_VERBS, RESPONSE_VERBS, Fault
+from scenarios.card.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.card.model import condition_holds
-from scenarios.card.parts import Trigger, duration_ms, read_trigger
+from scenarios.card.parts import Trigger, duration_ms, parse_trigger
 from scenarios.lines import LineFile, now_ns
-from scenarios.records import HAND, Records
+from scenarios.records import MANUAL_TRIGGER, Records
 
-Later = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
+CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
 MANUAL_INDEX = -1  # the logged index of every manual step; in memory, their indexes count down from here
 _PHASES = ("chosen", "landed", "hit", "ended")
 _RUN_SPECIFIC_FIELDS = ("mono_ns", "who")
 
 
-class Step(msgspec.Struct, frozen=True, eq=False):
+class FaultStep(msgspec.Struct, frozen=True, eq=False):
     """A fault with its durations evaluated for this run. Steps are compared by identity.
 
     Attributes:
@@ -62,26 +62,26 @@ class Step(msgspec.Struct, frozen=True, eq=False):
         return (
             self.ms is not None
             or self.fault.do == "pause"
-            or (self.fault.do in LINK_VERBS and self.fault.do != "reset")
+            or (self.fault.do in LINK_FAULTS and self.fault.do != "reset")
         )
 
     @property
     def undone_after_ms(self) -> float | None:
         """The time until the step is undone, or None. For a response fault, `ms` is the response's delay instead."""
-        return None if self.fault.do in RESPONSE_VERBS else self.ms
+        return None if self.fault.do in RESPONSE_FAULTS else self.ms
 
 
-def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[Step, ...]:
+def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[FaultStep, ...]:
     """Build the steps of the faults that these settings enable, keeping their indexes in the spec."""
 
     def evaluate_ms(text: str | float) -> float:
         return duration_ms(text, settings, scale)
 
     return tuple(
-        Step(
+        FaultStep(
             index,
             fault,
-            read_trigger(fault.on) if fault.on else None,
+            parse_trigger(fault.on) if fault.on else None,
             None if fault.at_ms is None else evaluate_ms(fault.at_ms),
             evaluate_ms(fault.after_ms),
             None if fault.ms == "" else evaluate_ms(fault.ms),
@@ -99,17 +99,17 @@ class FaultLog:
 
     def __init__(self, file: LineFile) -> None:
         self._file = file
-        self._targets: dict[Step, tuple[str, ...]] = {}
-        self._awaiting_start: dict[Step, set[str]] = {}
-        self._awaiting_end: dict[Step, set[str]] = {}
-        self._landed: set[Step] = set()
+        self._targets: dict[FaultStep, tuple[str, ...]] = {}
+        self._awaiting_start: dict[FaultStep, set[str]] = {}
+        self._awaiting_end: dict[FaultStep, set[str]] = {}
+        self._landed: set[FaultStep] = set()
 
-    def begin(self, step: Step, names: Iterable[str]) -> None:
+    def begin(self, step: FaultStep, names: Iterable[str]) -> None:
         """Register the targets that must confirm the step's start and, later, its end."""
         self._targets[step] = tuple(sorted(names))
         self._awaiting_start[step] = set(self._targets[step])
 
-    def landed(self, step: Step, name: str, at_us: int) -> bool:
+    def confirm_start(self, step: FaultStep, name: str, at_us: int) -> bool:
         """Record that the step is in effect on one target. Return whether that target was the last one outstanding."""
         waiting = self._awaiting_start.get(step, set())
         waiting.discard(name)
@@ -122,14 +122,14 @@ class FaultLog:
             self._awaiting_end[step] = set(self._targets[step])
         return True
 
-    def has_landed(self, step: Step) -> bool:
+    def has_started(self, step: FaultStep) -> bool:
         return step in self._landed
 
-    def hit(self, step: Step, value: str, at_us: int) -> None:
+    def log_hit(self, step: FaultStep, value: str, at_us: int) -> None:
         """Log one occurrence of a repeating step, such as one dropped response."""
         self._write(step, "hit", at_us, value=value)
 
-    def ended(self, step: Step, name: str, at_us: int) -> None:
+    def confirm_end(self, step: FaultStep, name: str, at_us: int) -> None:
         """Record that the step has ended on one target, and log its end once it has ended on all."""
         if step in self._awaiting_end:
             self._awaiting_end[step].discard(name)
@@ -152,17 +152,17 @@ class FaultLog:
                 "phase": "landed",
                 "do": do,
                 "target": target,
-                "on": HAND,
+                "on": MANUAL_TRIGGER,
                 "ms": None,
                 "mono_ns": at_us * 1_000,
             }
         )
 
-    def log_approval(self, step: Step) -> None:
+    def log_approval(self, step: FaultStep) -> None:
         """Log that the user approved one of the spec's steps when prompted."""
         self._write(step, "chosen", now_ns() // 1_000)
 
-    def _write(self, step: Step, phase: str, at_us: int, **fields: Any) -> None:
+    def _write(self, step: FaultStep, phase: str, at_us: int, **fields: Any) -> None:
         fault = step.fault
         number = max(step.index, MANUAL_INDEX)
         line = {
@@ -180,7 +180,7 @@ def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]
     """Return the fault log in a form that is comparable between runs: sorted, untimed, and divided by `scale`."""
     lines = [
         {field: value for field, value in line.data.items() if field not in _RUN_SPECIFIC_FIELDS}
-        for line in records.faults()
+        for line in records.fault_log()
     ]
     for line in lines:
         if line.get("ms"):

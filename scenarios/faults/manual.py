@@ -12,11 +12,11 @@ from collections.abc import Callable, Container
 from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Resume, SetToggle, Thaw, Type
 from cluster.core.errors import UsageError
 from scenarios import process_messages as control
-from scenarios.card.faults import Fault, Verb
+from scenarios.card.faults import Fault, FaultType
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Timeline
 from scenarios.lines import now_ns
-from scenarios.records import HAND
+from scenarios.records import MANUAL_TRIGGER
 
 VERBS = (
     "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "
@@ -74,7 +74,7 @@ class ManualFaults:
                 return f"{setting} set to {value}"
             case Type(editor=editor, text=text):
                 self._require_state(editor, ("up",))
-                self._send(editor, control.Type(text))
+                self._send(editor, control.TypeText(text))
                 self._timeline.log.log_manual_action("type", editor, now_ns() // 1_000)
                 return f"typed into {editor}: {text}"
         result = self._links.execute(command)
@@ -98,12 +98,12 @@ class ManualFaults:
         if state not in states:
             raise UsageError(f"{name} {_STATE_DESCRIPTIONS.get(state, 'has not started')}")
 
-    def _begin(self, do: Verb, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
+    def _begin(self, do: FaultType, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
         for name in targets:
             self._require_state(name, states)
         for name in targets:
             step = self._timeline.create_manual_step(
-                Fault(do=do, target=name, on=HAND), ms=for_us / 1_000 if for_us else None
+                Fault(do=do, target=name, on=MANUAL_TRIGGER), ms=for_us / 1_000 if for_us else None
             )
             self._processes.begin(step, (name,))
         return f"{do} {' '.join(targets)}"
@@ -111,9 +111,11 @@ class ManualFaults:
     def record_external_stop(self, name: str, at_us: int) -> None:
         """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
         self._processes.begin(
-            self._timeline.create_manual_step(Fault(do="pause", target=name, on=HAND)), (name,), self_inflicted=True
+            self._timeline.create_manual_step(Fault(do="pause", target=name, on=MANUAL_TRIGGER)),
+            (name,),
+            self_inflicted=True,
         )
-        self._processes.stopped(name, at_us)
+        self._processes.on_stopped(name, at_us)
 
     def _resume(self, targets: tuple[str, ...]) -> str:
         """End the pauses of these processes. Unlike `heal`, this leaves link and clock faults active."""
@@ -146,7 +148,7 @@ class ManualFaults:
         name = command.process
         if self._processes.states.get(name, "gone") == "gone":
             raise UsageError(f"cannot arm a failpoint: {name} is not running")
-        do: Verb = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
+        do: FaultType = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
         ms = command.for_us / 1_000 if command.for_us else None
         self._send(name, self._timeline.arm_manually(command.failpoint, name, do, ms))
         return f"armed: {command.predicted_effect()}"

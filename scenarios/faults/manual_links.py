@@ -13,22 +13,22 @@ import msgspec
 
 from cluster.commands.model import Command, Cut, DropResponse, HoldResponse, Isolate, Links, Slow, Spoil
 from cluster.core.errors import UsageError
-from scenarios.card.faults import Fault, Verb
+from scenarios.card.faults import Fault, FaultType
 from scenarios.card.links import Pair, Sides, crossing_pairs
 from scenarios.faults.links import LinkFaults
-from scenarios.faults.log import Step
-from scenarios.records import HAND
+from scenarios.faults.log import FaultStep
+from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
-CreateStep = Callable[..., Step]
+CreateStep = Callable[..., FaultStep]
 
 
 class _LinkFaultRequest(msgspec.Struct, frozen=True):
     """A requested fault and the links that it applies to."""
 
-    do: Verb
+    do: FaultType
     target: str
     pairs: frozenset[Pair]
     for_us: int
@@ -62,7 +62,7 @@ class ManualLinkFaults:
         self._calls = calls
         self._members = members
         self._streams = streams
-        self._active: list[tuple[Step, frozenset[Pair]]] = []
+        self._active: list[tuple[FaultStep, frozenset[Pair]]] = []
 
     def _breakable_links_hint(self) -> str:
         """List the first few links of this run that support faults, as a suffix for an error message."""
@@ -109,7 +109,7 @@ class ManualLinkFaults:
         return None
 
     def _response_request(
-        self, command: DropResponse | HoldResponse, do: Verb, caller: str, called: str, hold_us: int = 0
+        self, command: DropResponse | HoldResponse, do: FaultType, caller: str, called: str, hold_us: int = 0
     ) -> _LinkFaultRequest:
         if (caller, called) not in self._calls:
             known = ", ".join(f"{a} > {b}" for a, b in sorted(self._calls)) or "none"
@@ -130,11 +130,11 @@ class ManualLinkFaults:
         names = {name for target in targets for name in self._members(target)}
         return frozenset(pair for pair in self._link_faults.pairs if names & {*pair})
 
-    def _step(self, request: _LinkFaultRequest) -> Step:
+    def _step(self, request: _LinkFaultRequest) -> FaultStep:
         fault = Fault(
             do=request.do,
             target=request.target,
-            on=HAND,
+            on=MANUAL_TRIGGER,
             percent=request.chance * 100,
             hits=request.hits,
             where=request.where,

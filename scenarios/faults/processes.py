@@ -15,7 +15,7 @@ import signal
 from collections.abc import Callable, Iterable
 from typing import Literal
 
-from scenarios.faults.log import FaultLog, Later, Step
+from scenarios.faults.log import CallLater, FaultLog, FaultStep
 from scenarios.lines import now_ns
 
 State = Literal["up", "paused", "gone"]
@@ -31,20 +31,24 @@ class ProcessFaults:
     """
 
     def __init__(
-        self, log: FaultLog, send: Callable[[str, signal.Signals], None], restart: Callable[[str], bool], later: Later
+        self,
+        log: FaultLog,
+        send: Callable[[str, signal.Signals], None],
+        restart: Callable[[str], bool],
+        later: CallLater,
     ) -> None:
         self._log = log
         self._send = send
         self._restart = restart
         self._later = later
         self.states: dict[str, State] = {}  # every process that the kernel has reported on
-        self._requested: dict[str, list[Step]] = {}  # process -> steps that the kernel has not yet confirmed
-        self._pauses: dict[str, list[Step]] = {}  # process -> active pauses
+        self._requested: dict[str, list[FaultStep]] = {}  # process -> steps that the kernel has not yet confirmed
+        self._pauses: dict[str, list[FaultStep]] = {}  # process -> active pauses
         self._resuming: set[str] = set()  # SIGCONT sent but not yet confirmed
         self._healed: set[str] = set()  # those of `_resuming` that the user resumed from a pause of the spec
-        self._keeping_down: dict[str, list[Step]] = {}  # process -> kill steps that end when it restarts
+        self._keeping_down: dict[str, list[FaultStep]] = {}  # process -> kill steps that end when it restarts
 
-    def begin(self, step: Step, names: Iterable[str], *, self_inflicted: bool = False) -> None:
+    def begin(self, step: FaultStep, names: Iterable[str], *, self_inflicted: bool = False) -> None:
         """Start a step. With `self_inflicted`, send no signal: the process has already stopped or killed itself."""
         names = tuple(names)
         self._log.begin(step, names)
@@ -56,25 +60,25 @@ class ProcessFaults:
                 if not self._restart(name):
                     self._requested[name].remove(step)
             elif step.fault.do == "pause" and self._pauses.get(name) and name not in self._resuming:
-                self.stopped(name, now_ns() // 1_000)  # the kernel reports nothing for an already stopped process
+                self.on_stopped(name, now_ns() // 1_000)  # the kernel reports nothing for an already stopped process
             elif step.fault.do in _EXIT_FAULTS and self.states.get(name) == "gone":
                 self._take_requested(name, step.fault.do)
                 self._process_ended(step, name, now_ns() // 1_000)  # nor for one that has already exited
             else:
                 self._send(name, _SIGNALS[step.fault.do])
 
-    def stopped(self, name: str, at_us: int) -> bool:
+    def on_stopped(self, name: str, at_us: int) -> bool:
         """Record that a process stopped. Return whether a step requested it."""
         self.states[name] = "paused"
         requested = self._take_requested(name, "pause")
         for step in requested:
             self._pauses.setdefault(name, []).append(step)
-            self._log.landed(step, name, at_us)
+            self._log.confirm_start(step, name, at_us)
             if step.ms is not None:
                 self._later(step.ms, lambda step=step: self._release(step, name))  # type: ignore[misc]
         return bool(requested)
 
-    def _release(self, step: Step, name: str) -> None:
+    def _release(self, step: FaultStep, name: str) -> None:
         """End one pause step, and resume the process unless another step still pauses it."""
         held = self._pauses.get(name, [])
         if step not in held:
@@ -83,7 +87,7 @@ class ProcessFaults:
             self._send_sigcont(name)
         else:
             held.remove(step)
-            self._log.ended(step, name, now_ns() // 1_000)
+            self._log.confirm_end(step, name, now_ns() // 1_000)
 
     def heal(self, name: str) -> None:
         """Resume a process at the user's request. This is logged as a manual action unless the pause was manual."""
@@ -95,7 +99,7 @@ class ProcessFaults:
         self._resuming.add(name)
         self._send(name, signal.SIGCONT)
 
-    def continued(self, name: str, at_us: int) -> None:
+    def on_continued(self, name: str, at_us: int) -> None:
         """Record that a process resumed, which ends all of its pauses."""
         self.states[name] = "up"
         if name in self._healed:
@@ -106,9 +110,9 @@ class ProcessFaults:
         self._resuming.discard(name)
         self._healed.discard(name)
         for step in self._pauses.pop(name, []):
-            self._log.ended(step, name, at_us)
+            self._log.confirm_end(step, name, at_us)
 
-    def exited(self, name: str, status: int, at_us: int) -> bool:
+    def on_exited(self, name: str, status: int, at_us: int) -> bool:
         """Record that a process exited. Return whether a step requested it."""
         requested = [
             *(self._take_requested(name, "kill") if status == -signal.SIGKILL else []),
@@ -129,33 +133,33 @@ class ProcessFaults:
         """Return whether a step has requested the process's exit and the kernel has not confirmed it yet."""
         return any(step.fault.do in _EXIT_FAULTS for step in self._requested.get(name, ()))
 
-    def _process_ended(self, step: Step, name: str, at_us: int) -> None:
-        self._log.landed(step, name, at_us)
+    def _process_ended(self, step: FaultStep, name: str, at_us: int) -> None:
+        self._log.confirm_start(step, name, at_us)
         if step.ms is not None or step.is_manual:
             self._keeping_down.setdefault(name, []).append(step)
         if step.ms is not None:
             self._later(step.ms, lambda: self._restart_when_due(step, name))
 
-    def _restart_when_due(self, step: Step, name: str) -> None:
+    def _restart_when_due(self, step: FaultStep, name: str) -> None:
         down = self._keeping_down.get(name, [])
         if step not in down:
             return
         if any(other.ms is not None for other in down if other is not step):
             down.remove(step)
-            self._log.ended(step, name, now_ns() // 1_000)
+            self._log.confirm_end(step, name, now_ns() // 1_000)
         else:
             self._restart(name)
 
-    def started(self, name: str, at_us: int) -> None:
+    def on_started(self, name: str, at_us: int) -> None:
         """Record that a process started, which ends the steps that killed it and confirms those that restart it."""
         self.states[name] = "up"
         for step in self._keeping_down.pop(name, []):
-            self._log.ended(step, name, at_us)
+            self._log.confirm_end(step, name, at_us)
         for step in self._take_requested(name, "restart"):
-            self._log.landed(step, name, at_us)
+            self._log.confirm_start(step, name, at_us)
         self._requested.pop(name, None)  # these were meant for the previous incarnation
 
-    def _take_requested(self, name: str, do: str) -> list[Step]:
+    def _take_requested(self, name: str, do: str) -> list[FaultStep]:
         due = self._requested.get(name, [])
         self._requested[name] = [step for step in due if step.fault.do != do]
         return [step for step in due if step.fault.do == do]

@@ -20,16 +20,16 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.card.faults import LINK_VERBS, Fault, Verb
-from scenarios.card.links import crossing_pairs, read_sides
+from scenarios.card.faults import LINK_FAULTS, Fault, FaultType
+from scenarios.card.links import crossing_pairs, parse_link_target
 from scenarios.card.parts import Trigger
 from scenarios.faults.clocks import ClockFaults
 from scenarios.faults.links import LinkFaults, LinkInjector, values_of
-from scenarios.faults.log import MANUAL_INDEX, FaultLog, Step, build_steps
+from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep, build_steps
 from scenarios.faults.processes import ProcessFaults
 from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import Arm
-from scenarios.records import HAND
+from scenarios.records import MANUAL_TRIGGER
 
 TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled
 VACANT_ROLE_RETRY_MS = 20.0  # the retry interval for a step whose target role is vacant
@@ -43,7 +43,7 @@ def _do_nothing(process: str, message: object) -> None:
     """Serve as the default actuator for timelines without skew or failpoint steps."""
 
 
-def _trigger_of_step(step: Step) -> tuple[object, ...]:
+def _trigger_of_step(step: FaultStep) -> tuple[object, ...]:
     """Return a key that is equal for steps that start together. Failpoint delays count as starting at time 0."""
     if step.fault.do == "delay":
         return (0.0, None, 1, 0.0)
@@ -86,9 +86,9 @@ class Timeline:
         self._members = actuators.members
         self.arm_process = actuators.arm
         self.log = FaultLog(file)
-        self.processes = ProcessFaults(self.log, actuators.send, actuators.restart, self.later)
-        self.clocks = ClockFaults(self.log, actuators.skew, self.later)
-        self.links = LinkFaults(self.log, actuators.injectors, self.later)
+        self.processes = ProcessFaults(self.log, actuators.send, actuators.restart, self.call_later)
+        self.clocks = ClockFaults(self.log, actuators.skew, self.call_later)
+        self.links = LinkFaults(self.log, actuators.injectors, self.call_later)
         self._event_counts: Counter[tuple[str, str]] = Counter()  # by (event, process), across restarts
         self._hits: Counter[tuple[int, str]] = Counter()  # by (step index, `where` value)
         # Steps that will run whatever the workload does.
@@ -96,11 +96,11 @@ class Timeline:
         self._timers: set[asyncio.TimerHandle] = set()
         self._closed = False
         self._manual_count = 0
-        self.ask: Callable[[tuple[Step, ...], str], None] | None = None
-        self._prompted: set[Step] = set()
-        self._approved: set[Step] = set()
+        self.ask: Callable[[tuple[FaultStep, ...], str], None] | None = None
+        self._prompted: set[FaultStep] = set()
+        self._approved: set[FaultStep] = set()
 
-    def create_manual_step(self, fault: Fault, **overrides: Any) -> Step:
+    def create_manual_step(self, fault: Fault, **overrides: Any) -> FaultStep:
         """Create and register a step for a manual fault. `overrides` sets fields of the step."""
         self._manual_count += 1
         blank: dict[str, Any] = {
@@ -111,15 +111,15 @@ class Timeline:
             "delay_ms": 0.0,
             "jitter_ms": 0.0,
         }
-        step = Step(MANUAL_INDEX - self._manual_count, fault, **{**blank, **overrides})
+        step = FaultStep(MANUAL_INDEX - self._manual_count, fault, **{**blank, **overrides})
         self._by_index[step.index] = step
         return step
 
-    def arm_manually(self, event: str, process: str, do: Verb, ms: float | None) -> Arm:
+    def arm_manually(self, event: str, process: str, do: FaultType, ms: float | None) -> Arm:
         """Create a manual step for the next hit of a failpoint, even after a restart, and return its `Arm` message."""
         nth = self._event_counts[event, process] + 1
         step = self.create_manual_step(
-            Fault(do=do, target=process, on=HAND, nth=nth), on=Trigger("failpoint", event, process), ms=ms
+            Fault(do=do, target=process, on=MANUAL_TRIGGER, nth=nth), on=Trigger("failpoint", event, process), ms=ms
         )
         self._steps = (*self._steps, step)
         arm = self._arm(step)
@@ -138,19 +138,21 @@ class Timeline:
         """Start the timers of the timed steps. Call this when the workload starts."""
         for step in self._steps:
             if step.at_ms:
-                self.later(step.at_ms, lambda step=step: self._begin(step))  # type: ignore[misc]
+                self.call_later(step.at_ms, lambda step=step: self._begin(step))  # type: ignore[misc]
 
     @property
     def pending(self) -> set[str]:
         """The scheduled steps that have not taken effect yet. The run must not end before they do."""
-        return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_landed(step)}
+        return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_started(step)}
 
     @property
     def pending_at_start(self) -> set[str]:
         """The steps at time 0 that have not taken effect yet. The workload must not start before they do."""
-        return {f"fault[{step.index}]" for step in self._scheduled if step.at_ms == 0 and not self.log.has_landed(step)}
+        return {
+            f"fault[{step.index}]" for step in self._scheduled if step.at_ms == 0 and not self.log.has_started(step)
+        }
 
-    def arms(self, process: str) -> list[Arm]:
+    def arm_messages(self, process: str) -> list[Arm]:
         """Return the `Arm` messages for a starting process. After a restart, only the remaining hits are armed."""
         arms = (
             self._arm(step)
@@ -159,7 +161,7 @@ class Timeline:
         )
         return [arm for arm in arms if arm is not None]
 
-    def _arm(self, step: Step) -> Arm | None:
+    def _arm(self, step: FaultStep) -> Arm | None:
         """Build the `Arm` message for the remaining hits of a failpoint step, or None if there is nothing to arm."""
         assert step.on is not None
         fault = step.fault
@@ -193,18 +195,18 @@ class Timeline:
         if self.ask is not None and self._needs_decision(step):
             self.ask((step,), process)
         elif step.fault.do == "delay":
-            self.log.hit(step, value, now_ns() // 1_000)
+            self.log.log_hit(step, value, now_ns() // 1_000)
         else:
             self.processes.begin(step, (process,), self_inflicted=True)
 
-    def _begin_after(self, step: Step, ms: float) -> None:
+    def _begin_after(self, step: FaultStep, ms: float) -> None:
         self._scheduled.append(step)
         if ms:
-            self.later(ms, lambda: self._begin(step))
+            self.call_later(ms, lambda: self._begin(step))
         else:
             self._begin(step)
 
-    def _begin(self, step: Step) -> None:
+    def _begin(self, step: FaultStep) -> None:
         """Start a step that is due, or first ask the user about it and the steps that start with it."""
         if self._closed or step in self._prompted:
             return
@@ -215,7 +217,7 @@ class Timeline:
         else:
             self._start_or_retry(step)
 
-    def approve(self, step: Step, process: str = "") -> None:
+    def approve(self, step: FaultStep, process: str = "") -> None:
         """Run a step that the user approved. `process` is the one waiting at the step's failpoint, if any."""
         self._approved.add(step)
         if step.fault.do == "delay":
@@ -228,29 +230,29 @@ class Timeline:
         else:
             self._start_or_retry(step)
 
-    def _needs_decision(self, step: Step) -> bool:
+    def _needs_decision(self, step: FaultStep) -> bool:
         """Return whether the user must approve the step first."""
         return self.ask is not None and not step.is_manual and step not in self._approved
 
-    def skip_steps(self, steps: Iterable[Step]) -> None:
+    def skip_steps(self, steps: Iterable[FaultStep]) -> None:
         """Cancel steps that the user declined."""
         skipped = {*steps}
         self._scheduled = [step for step in self._scheduled if step not in skipped]
 
-    def _start_or_retry(self, step: Step) -> None:
+    def _start_or_retry(self, step: FaultStep) -> None:
         try:
             self._dispatch(step)
         except UsageError:  # the target role is vacant: retry until it is filled or the run ends
-            self.later(VACANT_ROLE_RETRY_MS, lambda: self._start_or_retry(step))
+            self.call_later(VACANT_ROLE_RETRY_MS, lambda: self._start_or_retry(step))
 
-    def _dispatch(self, step: Step) -> None:
+    def _dispatch(self, step: FaultStep) -> None:
         if step.fault.do == "skew":
             self.clocks.begin(step, self._members(step.fault.target))
             return
-        if step.fault.do not in LINK_VERBS:
+        if step.fault.do not in LINK_FAULTS:
             self.processes.begin(step, self._members(step.fault.target))
             return
-        sides = read_sides(step.fault.target)
+        sides = parse_link_target(step.fault.target)
         assert sides is not None
         self.links.begin(step, crossing_pairs(sides, self._members))
 
@@ -263,9 +265,9 @@ class Timeline:
     def on_response_fault(self, index: int, value: str) -> None:
         """Log that a proxy dropped or held a response for step `index`."""
         step = self._by_index[index]
-        self.log.hit(step, value, now_ns() // 1_000)
+        self.log.log_hit(step, value, now_ns() // 1_000)
         self._hits[index, value] += 1
-        if step.fault.on == HAND and all(
+        if step.fault.on == MANUAL_TRIGGER and all(
             self._hits[index, selected] >= step.fault.hits for selected in values_of(step.fault)
         ):
             self.links.end(step)  # all requested hits have occurred
@@ -279,7 +281,7 @@ class Timeline:
             timer.cancel()
         self.log.close(now_ns() // 1_000)
 
-    def later(self, ms: float, callback: Callable[[], None]) -> None:
+    def call_later(self, ms: float, callback: Callable[[], None]) -> None:
         """Call `callback` after `ms` milliseconds on the run's clock, unless the timeline is closed first."""
         due_ns = now_ns() + round(ms * 1e6)
 
@@ -287,7 +289,7 @@ class Timeline:
             self._timers.discard(timer)
             left_ms = (due_ns - now_ns()) / 1e6
             if left_ms > TIMER_TOLERANCE_MS:  # the run was frozen in the meantime
-                self.later(left_ms, callback)
+                self.call_later(left_ms, callback)
             else:
                 callback()
 

@@ -37,7 +37,7 @@ class Bus(Protocol):
 
 
 @asynccontextmanager
-async def open_bus(process: Process, kind: str, *, qos: int, acks_itself: bool) -> AsyncIterator[Bus]:
+async def open_bus(process: Process, kind: str, *, qos: int, auto_ack: bool) -> AsyncIterator[Bus]:
     """Connect to a message bus for the duration of the context. Open at most one bus per process.
 
     Args:
@@ -55,13 +55,13 @@ async def open_bus(process: Process, kind: str, *, qos: int, acks_itself: bool) 
     if kind == "mqtt":
         from scenarios.kit.mqtt_bus import MqttBus
 
-        bus = MqttBus(process.backends[kind][0], process.key_prefix, process.name, qos=qos, acks_itself=acks_itself)
+        bus = MqttBus(process.backends[kind][0], process.key_prefix, process.name, qos=qos, auto_ack=auto_ack)
     elif kind == "redis" and qos < 2:
         from scenarios.kit.redis_bus import PubSubBus, StreamBus
 
         url = process.backends[kind][0]
         prefix = process.key_prefix
-        bus = StreamBus(url, prefix, process.name, acks_itself=acks_itself) if qos else PubSubBus(url, prefix)
+        bus = StreamBus(url, prefix, process.name, auto_ack=auto_ack) if qos else PubSubBus(url, prefix)
     else:
         raise UsageError(f"unsupported message bus {kind!r} with QoS {qos}: use 'mqtt', or 'redis' with QoS 0 or 1")
     async with bus:

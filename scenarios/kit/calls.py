@@ -31,11 +31,11 @@ STALE = 412  # the resource has seen a newer fencing token
 MISMATCH = 422  # the idempotency key was already used for a different request
 
 
-class Unreached(FaultlineError):
+class RequestNotSent(FaultlineError):
     """The call was not sent, so it definitely had no effect."""
 
 
-class Call(msgspec.Struct, frozen=True, array_like=True):
+class Request(msgspec.Struct, frozen=True, array_like=True):
     """An RPC request. `id` is unique within its connection."""
 
     id: int
@@ -43,16 +43,16 @@ class Call(msgspec.Struct, frozen=True, array_like=True):
     args: dict[str, Any]
 
 
-class Answer(msgspec.Struct, frozen=True, array_like=True):
-    """The response to the `Call` with the same `id`. `status` is an HTTP-style code such as `OK`."""
+class Response(msgspec.Struct, frozen=True, array_like=True):
+    """The response to the `Request` with the same `id`. `status` is an HTTP-style code such as `OK`."""
 
     id: int
     status: int
     body: dict[str, Any]
 
 
-CALLS: Codec[Call] = Codec(Call)
-ANSWERS: Codec[Answer] = Codec(Answer)
+REQUEST_CODEC: Codec[Request] = Codec(Request)
+RESPONSE_CODEC: Codec[Response] = Codec(Response)
 Handler = Callable[[dict[str, Any]], Awaitable[tuple[int, dict[str, Any]]]]
 
 
@@ -79,11 +79,11 @@ async def serve(path: str, methods: dict[str, Handler], tasks: asyncio.TaskGroup
     tasks.create_task(close_on_cancel())
 
 
-class _ServerConnection(FramedConnection[Call]):
+class _ServerConnection(FramedConnection[Request]):
     def __init__(
         self, methods: dict[str, Handler], tasks: asyncio.TaskGroup, open_connections: set[_ServerConnection]
     ) -> None:
-        super().__init__(CALLS)
+        super().__init__(REQUEST_CODEC)
         self._methods = methods
         self._tasks = tasks
         self._open_connections = open_connections
@@ -96,7 +96,7 @@ class _ServerConnection(FramedConnection[Call]):
     def ended(self) -> None:
         self._open_connections.discard(self)
 
-    def received(self, message: Call) -> None:
+    def received(self, message: Request) -> None:
         if message.method not in self._methods:
             raise ProtocolError(f"unknown RPC method {message.method!r}")
         if self._in_flight == IN_FLIGHT_MAX:
@@ -109,13 +109,13 @@ class _ServerConnection(FramedConnection[Call]):
             response.close()
             raise ProtocolError("the server is shutting down") from error  # closes the connection
 
-    async def _respond(self, call: Call) -> None:
+    async def _respond(self, call: Request) -> None:
         status, body = await self._methods[call.method](call.args)
         self._in_flight -= 1
-        self.send(ANSWERS, Answer(call.id, status, body))
+        self.send(RESPONSE_CODEC, Response(call.id, status, body))
 
 
-class Caller:
+class RpcClient:
     """An RPC client for one server. It uses one connection at a time, and reconnects on the next call after a loss."""
 
     def __init__(self, path: str) -> None:
@@ -124,21 +124,21 @@ class Caller:
         self._connecting = asyncio.Lock()
 
     @classmethod
-    async def connect(cls, path: str) -> Caller:
+    async def connect(cls, path: str) -> RpcClient:
         """Return a connected client, retrying indefinitely until the server listens at `path`."""
         caller = cls(path)
         while True:
             try:
                 await caller._open_connection()
                 return caller
-            except Unreached:
+            except RequestNotSent:
                 await asyncio.sleep(_RETRY_S)
 
     def close(self) -> None:
         if self._connection is not None:
             self._connection.close()
 
-    async def call(self, method: str, within_ms: float | None = None, **args: Any) -> Answer:
+    async def call(self, method: str, within_ms: float | None = None, **args: Any) -> Response:
         """Call `method` once with `args`. `within_ms` is the timeout, including connecting; None waits indefinitely.
 
         Raises:
@@ -152,12 +152,12 @@ class Caller:
         except TimeoutError:
             raise OutcomeUnknown(f"{method}: no response within {within_ms:g} ms") from None
 
-    async def call_until_answered(self, method: str, **args: Any) -> Answer:
+    async def call_until_answered(self, method: str, **args: Any) -> Response:
         """Retry a call indefinitely until a response arrives. Use only for calls that are safe to repeat."""
         while True:
             try:
                 return await self.call(method, **args)
-            except (Unreached, OutcomeUnknown):
+            except (RequestNotSent, OutcomeUnknown):
                 await asyncio.sleep(_RETRY_S)
 
     async def _open_connection(self) -> _Connection:
@@ -168,14 +168,14 @@ class Caller:
                         _Connection, self._path
                     )
                 except OSError as error:
-                    raise Unreached(f"cannot connect to {self._path}: {error.strerror}") from None
+                    raise RequestNotSent(f"cannot connect to {self._path}: {error.strerror}") from None
             return self._connection
 
 
-class _Connection(FramedConnection[Answer]):
+class _Connection(FramedConnection[Response]):
     def __init__(self) -> None:
-        super().__init__(ANSWERS)
-        self._waiting: dict[int, asyncio.Future[Answer]] = {}
+        super().__init__(RESPONSE_CODEC)
+        self._waiting: dict[int, asyncio.Future[Response]] = {}
         self._last_id = 0
 
     def close(self) -> None:
@@ -183,20 +183,20 @@ class _Connection(FramedConnection[Answer]):
         assert self._transport is not None
         self._transport.close()
 
-    async def call(self, method: str, args: dict[str, Any]) -> Answer:
+    async def call(self, method: str, args: dict[str, Any]) -> Response:
         assert self._transport is not None
         assert len(self._waiting) < IN_FLIGHT_MAX
         self._last_id += 1
         number = self._last_id
-        response: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
+        response: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
         self._waiting[number] = response
-        self._transport.write(CALLS.encode(Call(number, method, args)))
+        self._transport.write(REQUEST_CODEC.encode(Request(number, method, args)))
         try:
             return await response
         finally:
             del self._waiting[number]  # a late response is discarded
 
-    def received(self, message: Answer) -> None:
+    def received(self, message: Response) -> None:
         waiting = self._waiting.get(message.id)
         if waiting is not None and not waiting.done():
             waiting.set_result(message)

@@ -34,19 +34,19 @@ class Failpoints:
 
     def __init__(
         self,
-        tell: Callable[[str], None],
-        say: NotifyRunner,
-        act: Callable[[signal.Signals], None] = signal.raise_signal,
+        trace: Callable[[str], None],
+        notify_runner: NotifyRunner,
+        raise_signal: Callable[[signal.Signals], None] = signal.raise_signal,
     ) -> None:
         self._armed: dict[str, list[_ArmedFailpoint]] = {}
-        self._trace = tell
-        self._notify_runner = say
-        self._raise_signal = act
+        self._trace = trace
+        self._notify_runner = notify_runner
+        self._raise_signal = raise_signal
 
-    def arm(self, order: Arm) -> None:
+    def arm(self, request: Arm) -> None:
         """Arm a failpoint. If it is armed several times, each request counts its hits separately."""
-        armed = _ArmedFailpoint(order, self._trace, self._notify_runner, self._raise_signal)
-        self._armed.setdefault(order.failpoint, []).append(armed)
+        armed = _ArmedFailpoint(request, self._trace, self._notify_runner, self._raise_signal)
+        self._armed.setdefault(request.failpoint, []).append(armed)
 
     async def hit(self, name: str, fields: Mapping[str, Any] = NO_FIELDS) -> None:
         """Record a hit of the failpoint `name`, and perform any action that is due."""
@@ -67,7 +67,7 @@ class _ArmedFailpoint:
         self._notify_runner = notify
         self._raise_signal = raise_signal
         self._hits = 0
-        self._hits_left = dict(request.left)
+        self._hits_left = dict(request.hits_left)
         self._acted = asyncio.Event()
 
     async def hit(self, fields: Mapping[str, Any]) -> None:

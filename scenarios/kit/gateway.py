@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import Any
 from weakref import WeakValueDictionary
 
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached, serve
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
 from scenarios.kit.limiter import Limiter
 from scenarios.kit.process import Process
 
@@ -36,16 +36,16 @@ async def run(process: Process, limiter: Callable[[], Limiter], clock: Clock | N
         clock: Maps a call's arguments to the time in milliseconds for the limiter. Defaults to this process's wall
             clock.
     """
-    service = Caller(process.socket_of(process.args["service"]))
+    service = RpcClient(process.socket_path(process.args["service"]))
     gateway = Gateway(process.name, limiter, clock or (lambda _args: process.wall_us() / 1_000), service)
-    await serve(process.socket_of(process.name), {"send": gateway.send}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"send": gateway.send}, process.tasks)
+    await process.serve_forever()
 
 
 class Gateway:
     """The request handler of a gateway process."""
 
-    def __init__(self, name: str, limiter: Callable[[], Limiter], clock: Clock, service: Caller) -> None:
+    def __init__(self, name: str, limiter: Callable[[], Limiter], clock: Clock, service: RpcClient) -> None:
         self._name = name
         self._limiter = limiter
         self._clock = clock
@@ -69,6 +69,6 @@ class Gateway:
             return OK, rejected
         try:
             response = await self._service.call("serve", user=user, gateway=self._name, requests=admitted)
-        except (Unreached, OutcomeUnknown):
+        except (RequestNotSent, OutcomeUnknown):
             return BAD_GATEWAY, rejected
         return OK, {**rejected, **response.body}

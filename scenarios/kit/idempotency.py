@@ -108,9 +108,9 @@ class SqlStore:
         return None if row is None else _decode(row[0])
 
     async def keep(self, key: str, kept: StoredResult) -> None:
-        self.keep_within(key, kept)  # autocommit: a transaction of its own
+        self.keep_in_transaction(key, kept)  # autocommit: a transaction of its own
 
-    def keep_within(self, key: str, kept: StoredResult) -> None:
+    def keep_in_transaction(self, key: str, kept: StoredResult) -> None:
         """Store a result in the caller's open transaction. May raise `KeyAlreadyUsed`."""
         try:
             self._db.execute(self._insert, (key, _encode(kept)))
@@ -137,16 +137,16 @@ class IdempotencyGuard:
         self,
         store: Store,
         *,
-        within: Callable[[str, StoredResult], None] | None,
-        locks: bool,
-        compares: Callable[[], bool],
+        store_in_transaction: Callable[[str, StoredResult], None] | None,
+        locks_keys: bool,
+        compares_fingerprints: Callable[[], bool],
         ttl_ms: float,
         retry_after_ms: float = 0.0,
     ) -> None:
         self._store = store
-        self._store_in_transaction = within
-        self._locks_keys = locks
-        self._compares_fingerprints = compares
+        self._store_in_transaction = store_in_transaction
+        self._locks_keys = locks_keys
+        self._compares_fingerprints = compares_fingerprints
         self._ttl_ns = ttl_ms * 1e6
         self._retry_after_ms = retry_after_ms
         self._keys_in_progress: set[str] = set()

@@ -25,10 +25,10 @@ async def main(process: Process) -> None:
     client = RedisClient(process.backends["redis"][0])
     await client.ping()
     ledger = Ledger.open(process.ledger_path, process.tasks)
-    await process.go()
+    await process.wait_for_start()
     keys = await client.keys(process.key_prefix)
     for key in keys:
-        left_ms = await client.left_ms(key)
+        left_ms = await client.ttl_ms(key)
         await ledger.append(
             "key", key=key.removeprefix(process.key_prefix), value=await client.script(_VALUE, (key,)), left_ms=left_ms
         )

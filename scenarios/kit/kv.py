@@ -14,8 +14,8 @@ async def open_kv(
     *,
     timeout_ms: float = 5_000.0,
     attempt_ms: float = ATTEMPT_MS,
-    first: int = 0,
-    known: int = 0,
+    first_server: int = 0,
+    known_servers: int = 0,
 ) -> Kv:
     """Open a client for the key-value backend named `backend`.
 
@@ -29,5 +29,7 @@ async def open_kv(
     Raises:
         EnvironmentFailed: An etcd backend is unreachable.
     """
-    urls = process.backends[backend][: known or None]
-    return await open_urls(urls, process.name, process.rng, timeout_ms=timeout_ms, attempt_ms=attempt_ms, first=first)
+    urls = process.backends[backend][: known_servers or None]
+    return await open_urls(
+        urls, process.name, process.rng, timeout_ms=timeout_ms, attempt_ms=attempt_ms, first=first_server
+    )

@@ -15,7 +15,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from scenarios.lines import GENESIS, LineFile, digest, encode, now_ns
+from scenarios.lines import GENESIS_HASH, LineFile, digest, encode, now_ns
 
 PENDING_MAX = 10_000
 
@@ -73,10 +73,10 @@ class Ledger:
 def _recover_tail(path: Path) -> tuple[str, int]:
     """Truncate a partial last line, and return the digest of the last complete line and the line count."""
     if not path.exists():
-        return GENESIS, 0
+        return GENESIS_HASH, 0
     content = path.read_bytes()
     complete_lines = content[: content.rfind(b"\n") + 1]
     if len(complete_lines) < len(content):
         os.truncate(path, len(complete_lines))
     lines = complete_lines.splitlines()
-    return (digest(lines[-1]) if lines else GENESIS), len(lines)
+    return (digest(lines[-1]) if lines else GENESIS_HASH), len(lines)

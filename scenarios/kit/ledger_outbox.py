@@ -39,9 +39,9 @@ class Entry(msgspec.Struct, frozen=True):
         await ledger.append(self.kind, **self.line, row=self.row)
 
 
-def insert_entry(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | None = None) -> Entry:
+def insert_entry(db: sqlite3.Connection, kind: str, line: dict[str, Any], lookup_key: str | None = None) -> Entry:
     """Insert an entry; call this inside the effect's transaction. `lookup_key` is an optional lookup key."""
-    values = (kind, about, msgspec.json.encode(line))
+    values = (kind, lookup_key, msgspec.json.encode(line))
     return Entry(
         kind, line, db.execute("INSERT INTO entries (kind, about, line) VALUES (?, ?, ?)", values).lastrowid or 0
     )

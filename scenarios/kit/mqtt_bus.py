@@ -16,12 +16,12 @@ DISCONNECT_TIMEOUT_S = 0.5
 class MqttBus:
     """A `Bus` on an MQTT broker. `prefix` separates the topics and client IDs of runs that share a broker."""
 
-    def __init__(self, url: str, prefix: str, name: str, *, qos: int, acks_itself: bool) -> None:
+    def __init__(self, url: str, prefix: str, name: str, *, qos: int, auto_ack: bool) -> None:
         self._url = url
         self._prefix = prefix
         self._client_id = f"{prefix}{name}"
         self._qos = qos
-        self._client = MqttClient(url, self._client_id, persistent=qos > 0, acks_itself=acks_itself)
+        self._client = MqttClient(url, self._client_id, persistent=qos > 0, auto_ack=auto_ack)
 
     async def __aenter__(self) -> Self:
         await self._client.__aenter__()
@@ -47,7 +47,9 @@ class MqttBus:
 
     async def next(self) -> Delivery:
         message = await self._client.next()
-        return Delivery(message.topic.removeprefix(self._prefix), decode(message.payload), str(message.number), message)
+        return Delivery(
+            message.topic.removeprefix(self._prefix), decode(message.payload), str(message.packet_id), message
+        )
 
     async def ack(self, delivery: Delivery) -> None:
         self._client.ack(delivery.handle)

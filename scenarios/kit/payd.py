@@ -38,16 +38,16 @@ REQUEST_METADATA = ("key", "caller", "request")
 async def main(process: Process) -> None:
     payd = await open_payd(process)
     await serve(
-        process.socket_of(process.name),
+        process.socket_path(process.name),
         {"charge": payd.charge, "refund": payd.refund, "status": payd.status},
         process.tasks,
     )
-    await process.for_ever()
+    await process.serve_forever()
 
 
 async def open_payd(process: Process) -> Payd:
     """Open the service's database and ledger, recovering any state from before a restart."""
-    db = open_db(process.work / f"{process.name}.sqlite", ledger_outbox.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
+    db = open_db(process.work_dir / f"{process.name}.sqlite", ledger_outbox.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
     ledger = await ledger_outbox.open_ledger(process, db)
     return Payd(db, ledger, process, await _idempotency_guard(process, db))
 
@@ -68,9 +68,9 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
         store = MemoryStore() if args["store"] == "memory" else sql
     return IdempotencyGuard(
         store,
-        within=sql.keep_within if args["store"] == "same_txn" else None,
-        locks=args.get("concurrent") == "lock",
-        compares=lambda: process.toggle("fingerprint", "off") == "on",
+        store_in_transaction=sql.keep_in_transaction if args["store"] == "same_txn" else None,
+        locks_keys=args.get("concurrent") == "lock",
+        compares_fingerprints=lambda: process.setting("fingerprint", "off") == "on",
         ttl_ms=ttl_ms,
         retry_after_ms=args.get("retry_after_ms", 0.0),
     )
@@ -108,7 +108,11 @@ class Payd:
     async def _serve_request(self, kind: str, args: dict[str, Any]) -> StatusAndBody:
         """Execute a charge or refund, through the idempotency guard if keys are enabled and the request has one."""
         key = args.get("key")
-        if self._idempotency_guard is None or not key or self._process.toggle(self._process.args["remembers"]) == "off":
+        if (
+            self._idempotency_guard is None
+            or not key
+            or self._process.setting(self._process.args["remembers"]) == "off"
+        ):
             return await self._execute_effect(kind, args, lambda _response: None)
         request = {"kind": kind, **{name: value for name, value in args.items() if name not in REQUEST_METADATA}}
         effect = partial(self._execute_effect, kind, args)
@@ -142,7 +146,7 @@ class Payd:
         self, kind: str, args: dict[str, Any], store_result: StoreResultCallback
     ) -> tuple[int, int | None]:
         newer_token = None
-        if self._process.toggle("fencing", "off") == "on":
+        if self._process.setting("fencing", "off") == "on":
             newer_token = fence.admit(self._db, args["order"], args["token"])
         row = 0
         if newer_token is None:

@@ -33,30 +33,30 @@ from scenarios.lines import LineFile, now_ns, on_lost_record
 from scenarios.process_messages import (
     PROCESS_CODEC,
     RUNNER_CODEC,
-    Acting,
     Arm,
     Armed,
+    ChangeSetting,
     Done,
+    FailpointFired,
     Finish,
-    Go,
     Hello,
+    ProcessConfig,
     ProcessMessage,
     Ready,
-    Route,
+    RecordLost,
     RunnerMessage,
-    Set,
-    Skew,
-    Skewed,
-    Start,
+    SetLinkRules,
+    SetSkew,
+    SkewApplied,
+    StartWorkload,
     Traced,
-    Type,
-    Unwritten,
+    TypeText,
 )
 
 
 def run(payload: bytes) -> None:
-    """Run a forked incident process. `payload` is a MessagePack-encoded `Start`."""
-    start = msgspec.msgpack.decode(payload, type=Start)
+    """Run a forked incident process. `payload` is a MessagePack-encoded `ProcessConfig`."""
+    start = msgspec.msgpack.decode(payload, type=ProcessConfig)
     with asyncio.Runner(loop_factory=loop_with_lab_clock(start.clock)) as runner:
         runner.run(_run_process(start))
 
@@ -65,17 +65,17 @@ class _RunEnded(Exception):
     """Raised in the process's task group to cancel all of its tasks when the run ends."""
 
 
-async def _run_process(start: Start) -> None:
+async def _run_process(start: ProcessConfig) -> None:
     app = importlib.import_module(f"scenarios.{start.app}")
     connection = _Connection()
-    await asyncio.get_running_loop().create_unix_connection(lambda: connection, start.control)
+    await asyncio.get_running_loop().create_unix_connection(lambda: connection, start.control_socket)
     try:
         async with asyncio.TaskGroup() as tasks:
             process = Process(start, connection, tasks)
             connection.serve(process)
             tasks.create_task(_raise_when_run_ends(connection))
             await app.main(process)
-            process.say(Done(start.name))
+            process.send_to_runner(Done(start.name))
     except* _RunEnded:
         pass
     except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
@@ -112,89 +112,91 @@ class Process:
         work_dir: The run's working directory, for databases and sockets.
     """
 
-    def __init__(self, start: Start, connection: _Connection, tasks: asyncio.TaskGroup) -> None:
+    def __init__(self, start: ProcessConfig, connection: _Connection, tasks: asyncio.TaskGroup) -> None:
         self.name = start.name
         self.args = start.args
         self.rng = Random(start.seed)
         self.tasks = tasks
         self.backends = start.backends
         self.key_prefix = start.key_prefix
-        self.work = Path(start.work)
-        self._settings = dict(start.toggles)
+        self.work_dir = Path(start.work_dir)
+        self._settings = dict(start.settings)
         self._skew_us = 0
-        self._records = Path(start.records)
+        self._records = Path(start.records_dir)
         self._connection = connection
-        on_lost_record(lambda why: self.say(Unwritten(self.name, why)))
+        on_lost_record(lambda why: self.send_to_runner(RecordLost(self.name, why)))
         self._trace = LineFile(self._records / "trace" / f"{self.name}.jsonl")
         self._routes = start.routes
-        self.failpoints = Failpoints(self.trace, lambda step, value: self.say(Acting(self.name, step, value)))
-        self.obey_route: Callable[[Route], None] = lambda _route: None  # set by proxy processes
-        self.obey_keyboard: Callable[[str], None] = lambda _text: None  # set by editor processes
-        self.say(Hello(self.name))
+        self.failpoints = Failpoints(
+            self.trace, lambda step, value: self.send_to_runner(FailpointFired(self.name, step, value))
+        )
+        self.on_link_rules: Callable[[SetLinkRules], None] = lambda _route: None  # set by proxy processes
+        self.on_typed_text: Callable[[str], None] = lambda _text: None  # set by editor processes
+        self.send_to_runner(Hello(self.name))
 
     @cached_property
     def history(self) -> History:
         """This process's history of client operations, opened on first use."""
         return History(self.name, self._records / "history" / f"{self.name}.jsonl")
 
-    def toggle(self, name: str, otherwise: str | None = None) -> str:
+    def setting(self, name: str, default: str | None = None) -> str:
         """Return the current value of a setting. Read it on each use, because a live setting can change.
 
         If the incident has no such setting, return `default`, or raise `KeyError` if that is None.
         """
-        return self._settings[name] if otherwise is None else self._settings.get(name, otherwise)
+        return self._settings[name] if default is None else self._settings.get(name, default)
 
-    def turn(self, toggle: str, value: str) -> None:
+    def change_setting(self, name: str, value: str) -> None:
         """Change a setting while the process runs, and trace when this process received it."""
-        self._settings[toggle] = value
-        self.trace("toggle.set", toggle=toggle, value=value)
+        self._settings[name] = value
+        self.trace("toggle.set", toggle=name, value=value)
 
     def wall_us(self) -> int:
         """Return this process's wall-clock time in microseconds, including any injected skew."""
         return wall_us() + self._skew_us
 
-    def skew(self, skew_ms: float) -> None:
+    def set_skew(self, skew_ms: float) -> None:
         """Set the offset of `wall_us` to `skew_ms`, and confirm it to the runner."""
         self._skew_us = round(skew_ms * 1_000)
         self.trace("clock.skewed", skew_ms=skew_ms)
-        self.say(Skewed(self.name, skew_ms))
+        self.send_to_runner(SkewApplied(self.name, skew_ms))
 
     @property
     def ledger_path(self) -> Path:
         """The path of this process's ledger file, for `Ledger.open`."""
         return self._records / "ledger" / f"{self.name}.jsonl"
 
-    def socket_of(self, process: str) -> str:
+    def socket_path(self, process: str) -> str:
         """Return the Unix socket path of the named process, or of the proxy if the link to it has one."""
-        return self._routes.get(process) or str(self.work / f"{process}.sock")
+        return self._routes.get(process) or str(self.work_dir / f"{process}.sock")
 
     def trace(self, event: str, **fields: Any) -> None:
         """Append an event with JSON-serializable `fields` to this process's trace, and notify the runner."""
         self._trace.write({"mono_ns": now_ns(), "process": self.name, "event": event, **fields})
-        self.say(Traced(self.name, event))
+        self.send_to_runner(Traced(self.name, event))
 
     async def failpoint(self, name: str, **fields: Any) -> None:
         """Mark a place where a fault can be injected: trace `name` and `fields`, then perform any armed action."""
         self.trace(name, **fields)
         await self.failpoints.hit(name, fields)
 
-    def ready(self) -> None:
+    def report_ready(self) -> None:
         """Report to the runner that this process has finished starting."""
-        self.say(Ready(self.name))
+        self.send_to_runner(Ready(self.name))
 
-    async def go(self) -> None:
+    async def wait_for_start(self) -> None:
         """Report readiness, and wait for the runner's start signal."""
-        self.ready()
+        self.report_ready()
         await self._connection.go.wait()
 
-    async def for_ever(self) -> None:
+    async def serve_forever(self) -> None:
         """Report readiness, and block until the run ends. A server awaits this at the end of `main`."""
-        self.ready()
+        self.report_ready()
         await asyncio.get_running_loop().create_future()
 
-    def say(self, word: ProcessMessage) -> None:
+    def send_to_runner(self, message: ProcessMessage) -> None:
         """Send a control message to the runner."""
-        self._connection.send(PROCESS_CODEC, word)
+        self._connection.send(PROCESS_CODEC, message)
 
 
 class _Connection(FramedConnection[RunnerMessage]):
@@ -214,18 +216,18 @@ class _Connection(FramedConnection[RunnerMessage]):
 
     def received(self, message: RunnerMessage) -> None:
         match message:
-            case Go():
+            case StartWorkload():
                 self.go.set()
             case Finish():
                 self.run_ended.set()
-            case Set(toggle=name, value=value) if self._process is not None:
-                self._process.turn(name, value)
-            case Skew(skew_ms=skew_ms) if self._process is not None:
-                self._process.skew(skew_ms)
+            case ChangeSetting(setting=name, value=value) if self._process is not None:
+                self._process.change_setting(name, value)
+            case SetSkew(skew_ms=skew_ms) if self._process is not None:
+                self._process.set_skew(skew_ms)
             case Arm() if self._process is not None:
                 self._process.failpoints.arm(message)
-                self._process.say(Armed(self._process.name, message.failpoint))
-            case Type(text=text) if self._process is not None:
-                self._process.obey_keyboard(text)
-            case Route() if self._process is not None:
-                self._process.obey_route(message)
+                self._process.send_to_runner(Armed(self._process.name, message.failpoint))
+            case TypeText(text=text) if self._process is not None:
+                self._process.on_typed_text(text)
+            case SetLinkRules() if self._process is not None:
+                self._process.on_link_rules(message)

@@ -30,12 +30,12 @@ from cluster.net.framing import HEADER_BYTES, FrameSplitter
 from cluster.runtime.platform import set_connection_option
 from cluster.workload.run_clock import now_us
 from scenarios.card.links import PROXY_STARTED_EVENT, LinkRule, Pair
-from scenarios.kit.calls import ANSWERS, CALLS
+from scenarios.kit.calls import REQUEST_CODEC, RESPONSE_CODEC
 from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_queue import DelayQueue
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
-from scenarios.process_messages import Caught, Route, Routed
+from scenarios.process_messages import ResponseIntercepted, RulesApplied, SetLinkRules
 
 CONNECTIONS_MAX = 256
 _LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends RST instead of FIN
@@ -43,11 +43,11 @@ _LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close 
 
 async def main(process: Process) -> None:
     proxy = Proxy(process)
-    process.obey_route = proxy.apply_route
+    process.on_link_rules = proxy.apply_route
     await proxy.open()
     process.trace(PROXY_STARTED_EVENT, src=process.args["src"], dst=process.args["dst"])
     try:
-        await process.for_ever()
+        await process.serve_forever()
     finally:
         proxy.close()  # stop accepting connections that could no longer be served
 
@@ -94,17 +94,17 @@ class Proxy:
 
     # ---- rules --------------------------------------------------------------------------------------------------
 
-    def apply_route(self, route: Route) -> None:
+    def apply_route(self, route: SetLinkRules) -> None:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
         resets_before = {connection: self._reset_count(connection.caller) for connection in self._connections}
         self._rules = {(rule.fault.source, rule.fault.target): rule for rule in route.rules}
-        self.response_faults.set_faults(fault for rule in route.rules for fault in rule.answers)
+        self.response_faults.set_faults(fault for rule in route.rules for fault in rule.response_faults)
         for connection, resets in resets_before.items():
             if self._reset_count(connection.caller) > resets:
                 connection.reset()
             else:
                 connection.apply_rules()
-        self.process.say(Routed(self.process.name, route.version))
+        self.process.send_to_runner(RulesApplied(self.process.name, route.version))
 
     def _rules_both_ways(self, caller: str) -> tuple[LinkRule, LinkRule]:
         """Return the rules for the forward and return directions of the caller's link."""
@@ -120,7 +120,7 @@ class Proxy:
     def should_reject(self, caller: str) -> bool:
         """Return whether to reject a new connection, because of a rule or the connection limit."""
         if len(self._connections) < CONNECTIONS_MAX:
-            return any(rule.refused for rule in self._rules_both_ways(caller))
+            return any(rule.rejects_connections for rule in self._rules_both_ways(caller))
         self.process.trace("proxy.full")
         return True
 
@@ -223,15 +223,15 @@ class _Connection:
         Raise `ProtocolError` if the frame is malformed.
         """
         if end is self.client_end:
-            self._in_flight_calls.track(CALLS.decode_body(body))
+            self._in_flight_calls.track(REQUEST_CODEC.decode_body(body))
             return 0.0, True
-        claim = self._in_flight_calls.pop_claim(ANSWERS.decode_body(body))
+        claim = self._in_flight_calls.pop_claim(RESPONSE_CODEC.decode_body(body))
         if claim is None:
             return 0.0, True
         process = self.proxy.process
         # "proxy.ate" is the stored event name for a dropped response.
         process.trace("proxy.held" if claim.fault.hold_ms else "proxy.ate", field=claim.fault.field, value=claim.value)
-        process.say(Caught(process.name, claim.fault.step, claim.value))
+        process.send_to_runner(ResponseIntercepted(process.name, claim.fault.step, claim.value))
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
     def reject_malformed(self) -> None:

@@ -18,7 +18,7 @@ import msgspec
 
 from cluster.core.errors import ProtocolError
 from scenarios.card.links import ResponseFault
-from scenarios.kit.calls import IN_FLIGHT_MAX, Answer, Call
+from scenarios.kit.calls import IN_FLIGHT_MAX, Request, Response
 
 
 class ClaimedResponse(msgspec.Struct, frozen=True):
@@ -38,7 +38,7 @@ class ResponseFaults:
     def set_faults(self, faults: Iterable[ResponseFault]) -> None:
         self._faults = tuple(faults)
 
-    def claim(self, call: Call) -> ClaimedResponse | None:
+    def claim(self, call: Request) -> ClaimedResponse | None:
         """Use one hit of the first fault that matches `call` and has hits left. Return None if there is none."""
         for fault in self._faults:
             value = str(call.args.get(fault.field)) if fault.field else ""
@@ -60,7 +60,7 @@ class InFlightCalls:
         self._response_faults = response_faults
         self._claims: dict[int, ClaimedResponse] = {}
 
-    def track(self, call: Call) -> None:
+    def track(self, call: Request) -> None:
         """Track a forwarded request if a fault claims it. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
         claim = self._response_faults.claim(call)
         if claim is not None:
@@ -68,7 +68,7 @@ class InFlightCalls:
                 raise ProtocolError(f"too many calls in flight (limit {IN_FLIGHT_MAX})")
             self._claims[call.id] = claim
 
-    def pop_claim(self, response: Answer) -> ClaimedResponse | None:
+    def pop_claim(self, response: Response) -> ClaimedResponse | None:
         """Remove and return the active claim on a response, or None if it should be forwarded normally."""
         claim = self._claims.pop(response.id, None)
         return claim if claim is not None and self._response_faults.is_active(claim) else None

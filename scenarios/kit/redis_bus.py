@@ -25,10 +25,10 @@ class _RedisBus:
 class StreamBus(_RedisBus):
     """A QoS 1 bus with one Redis stream per topic and one consumer group per process."""
 
-    def __init__(self, url: str, prefix: str, name: str, *, acks_itself: bool) -> None:
+    def __init__(self, url: str, prefix: str, name: str, *, auto_ack: bool) -> None:
         super().__init__(url, prefix)
         self._name = name
-        self._auto_ack = acks_itself
+        self._auto_ack = auto_ack
         self._streams: tuple[str, ...] = ()
         self._waiting: deque[Entry] = deque()
 
@@ -43,7 +43,7 @@ class StreamBus(_RedisBus):
 
     async def next(self) -> Delivery:
         while not self._waiting:
-            self._waiting += await self._client.read(self._streams, self._name, self._name, acknowledged=self._auto_ack)
+            self._waiting += await self._client.read(self._streams, self._name, self._name, auto_ack=self._auto_ack)
         entry = self._waiting.popleft()
         stream, number, body = entry
         return Delivery(stream.removeprefix(self._prefix), decode(body), number, entry)

@@ -15,8 +15,8 @@ _encode = msgspec.json.Encoder().encode
 class RedisStore:
     """An `idempotency.Store` whose results expire after `ttl_ms`. `prefix` separates runs that share a server."""
 
-    def __init__(self, port: RedisClient, prefix: str, ttl_ms: float) -> None:
-        self._client = port
+    def __init__(self, client: RedisClient, prefix: str, ttl_ms: float) -> None:
+        self._client = client
         self._prefix = prefix
         self._ttl_ms = round(ttl_ms)
 

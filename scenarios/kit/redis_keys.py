@@ -15,8 +15,8 @@ RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del'
 class OwnedRedisKeys:
     """Base class for clients of owned keys on one server. `prefix` separates runs that share the server."""
 
-    def __init__(self, port: RedisClient, prefix: str) -> None:
-        self._port = port
+    def __init__(self, client: RedisClient, prefix: str) -> None:
+        self._client = client
         self._prefix = prefix
 
     @classmethod
@@ -27,4 +27,4 @@ class OwnedRedisKeys:
         return cls(port, prefix)
 
     async def close(self) -> None:
-        await self._port.close()
+        await self._client.close()

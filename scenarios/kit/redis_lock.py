@@ -31,20 +31,22 @@ class RedisLock(OwnedRedisKeys):
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
         """Try once to acquire the lock. Return its fencing token, or None if the lock is held."""
         keys = (self._key(name), self._key(f"{name}:token"))
-        token: int = await _retry_until_connected(lambda: self._port.script(ACQUIRE, keys, owner, ttl_ms))
+        token: int = await _retry_until_connected(lambda: self._client.script(ACQUIRE, keys, owner, ttl_ms))
         return token or None
 
     async def extend(self, name: str, owner: str, ttl_ms: int) -> bool:
         """Reset the lock's TTL to `ttl_ms`. Return False if `owner` does not hold it."""
-        return bool(await _retry_until_connected(lambda: self._port.script(EXTEND, (self._key(name),), owner, ttl_ms)))
+        return bool(
+            await _retry_until_connected(lambda: self._client.script(EXTEND, (self._key(name),), owner, ttl_ms))
+        )
 
     async def release(self, name: str, owner: str) -> bool:
         """Release the lock. Return False if `owner` does not hold it."""
-        return bool(await _retry_until_connected(lambda: self._port.script(RELEASE, (self._key(name),), owner)))
+        return bool(await _retry_until_connected(lambda: self._client.script(RELEASE, (self._key(name),), owner)))
 
     async def holder(self, name: str) -> str | None:
         """Return the lock's current owner, or None if it is free."""
-        return await _retry_until_connected(lambda: self._port.get(self._key(name)))
+        return await _retry_until_connected(lambda: self._client.get(self._key(name)))
 
     def _key(self, name: str) -> str:
         return f"{self._prefix}lock:{name}"

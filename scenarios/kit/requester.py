@@ -23,7 +23,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import CONFLICT, OK, Answer, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import CONFLICT, OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.keys import RULES
 from scenarios.kit.process import Process
 
@@ -34,15 +34,15 @@ _RETRIES = {"off": 0, "on": RETRIES_WHEN_ON}
 
 
 async def main(process: Process) -> None:
-    requester = Requester(process, await Caller.connect(process.socket_of(process.args["server"])))
-    await process.go()
+    requester = Requester(process, await RpcClient.connect(process.socket_path(process.args["server"])))
+    await process.wait_for_start()
     await requester.submit_all()
 
 
 class Requester:
     """Submits the intents in a process's arguments, and records each attempt in its history."""
 
-    def __init__(self, process: Process, server: Caller) -> None:
+    def __init__(self, process: Process, server: RpcClient) -> None:
         args = process.args
         self._process = process
         self._server = server
@@ -74,7 +74,7 @@ class Requester:
         unknown_outcomes = 0
         for _ in range(ATTEMPTS_MAX):
             response = await self._attempt(intent, key())
-            if isinstance(response, Answer) and response.status != CONFLICT:
+            if isinstance(response, Response) and response.status != CONFLICT:
                 return "ok" if response.status == OK else "refused"
             unknown_outcomes += isinstance(response, OutcomeUnknown)
             # Back off even before moving to the next intent: a server that just disconnected may be exiting.
@@ -83,13 +83,13 @@ class Requester:
                 return "unknown"
         return "unknown"
 
-    def _backoff_delay_s(self, response: Answer | Exception, unknown_outcomes: int) -> float:
-        if isinstance(response, Answer):
+    def _backoff_delay_s(self, response: Response | Exception, unknown_outcomes: int) -> float:
+        if isinstance(response, Response):
             return float(response.body["retry_after_ms"]) / 1_000
         doublings: int = min(max(0, unknown_outcomes - 1), BACKOFF_DOUBLINGS)
         return self._backoff_s * (1 << doublings) * self._process.rng.uniform(0.9, 1.1)
 
-    async def _attempt(self, intent: dict[str, Any], key: str | None) -> Answer | OutcomeUnknown | Unreached:
+    async def _attempt(self, intent: dict[str, Any], key: str | None) -> Response | OutcomeUnknown | RequestNotSent:
         history = self._process.history
         f = self._method
         request = {field: intent[name] for field, name in self._request_fields.items()}
@@ -102,7 +102,7 @@ class Requester:
         except OutcomeUnknown as error:
             history.info(index, f, str(error))
             return error
-        except Unreached as error:
+        except RequestNotSent as error:
             history.fail(index, f, {**value, "error": str(error)})
             return error
         record = history.ok if response.status == OK else history.fail

@@ -22,7 +22,7 @@ _BACKOFF_MIN_S = 0.05
 _BACKOFF_MAX_S = 0.2
 
 
-class Store:
+class RingStoreClient:
     """A client for the ring store backend named `backend`.
 
     Args:
@@ -30,17 +30,17 @@ class Store:
         replication_factor: The replication factor that `primary_replica` assumes.
     """
 
-    def __init__(self, process: Process, backend: str, clock: str = WALL, factor: int = 3) -> None:
+    def __init__(self, process: Process, backend: str, clock: str = WALL, replication_factor: int = 3) -> None:
         self._client = StoreClient(process.backends[backend], process.name)
         self._rng = process.rng
         self._process = process
-        self._factors = {"": factor}
+        self._factors = {"": replication_factor}
         self._placement: Placement | None = None
-        self.stamps = TimestampGenerator(clock)
+        self.timestamps = TimestampGenerator(clock)
 
-    def stamp(self, after: int = 0) -> int:
+    def next_timestamp(self, after: int = 0) -> int:
         """Return a write timestamp from this process's clock that is greater than `after`."""
-        return self.stamps.next(self._process.wall_us(), after)
+        return self.timestamps.next(self._process.wall_us(), after)
 
     async def write(
         self,
@@ -50,7 +50,7 @@ class Store:
         level: str,
         stamp: int,
         timeout_ms: float,
-        over: Mapping[str, int] | None = None,
+        read_timestamps: Mapping[str, int] | None = None,
     ) -> Reply:
         """Send one write through the coordinator `node`, without retrying.
 
@@ -61,27 +61,27 @@ class Store:
             level: A consistency level from `cluster.core.ringstore.consistency`.
             read_timestamps: For each column, the timestamp of the cell that was read before this write.
         """
-        write = Write(key, dict(values), level, stamp, dict(over or {}))
+        write = Write(key, dict(values), level, stamp, dict(read_timestamps or {}))
         return await self._client.request(node, write, round(timeout_ms * MS))
 
     async def read(self, node: str, key: str, level: str, timeout_ms: float) -> Reply:
         """Read a row through the coordinator `node`, without retrying. Check the reply's `outcome` and `cells`."""
         reply = await self._client.request(node, Read(key, level), round(timeout_ms * MS))
-        self.stamps.observe(newest_stamp(reply.cells), self._process.wall_us())
+        self.timestamps.observe(newest_stamp(reply.cells), self._process.wall_us())
         return reply
 
     @property
     def nodes(self) -> tuple[str, ...]:
         return self._client.nodes
 
-    async def answering(self, timeout_ms: float) -> list[str]:
+    async def responsive_nodes(self, timeout_ms: float) -> list[str]:
         """Return the nodes that respond to a ring request within `timeout_ms`."""
         replies = await asyncio.gather(
             *(self._client.request(node, RingRequest(), round(timeout_ms * MS)) for node in self.nodes)
         )
         return [node for node, reply in zip(self.nodes, replies, strict=True) if reply.ring]
 
-    async def owner(self, key: str) -> str:
+    async def primary_replica(self, key: str) -> str:
         """Return the primary replica of `key` according to the cached ring, retrying until a ring is fetched."""
         while self._placement is None:
             node = self._rng.choice(self._client.nodes)

@@ -28,10 +28,10 @@ BACKEND = "db"
 
 async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
-    await process.go()
+    await process.wait_for_start()
     await asyncio.sleep(process.args["at_ms"] / 1_000)
     for node in process.args["nodes"]:
-        path = process.work / BACKEND / f"{node}.db"
+        path = process.work_dir / BACKEND / f"{node}.db"
         from_ns = now_ns()
         rows = read_rows(path)
         cells = [

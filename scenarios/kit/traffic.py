@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.process import Process
 
 PIPELINE_SIZE = 25
@@ -21,7 +21,7 @@ class Traffic:
 
     def __init__(self, process: Process, gateways: Iterable[str]) -> None:
         self._process = process
-        self._gateways = {name: Caller(process.socket_of(name)) for name in gateways}
+        self._gateways = {name: RpcClient(process.socket_path(name)) for name in gateways}
 
     async def send(self, gateway: str, user: str, requests: list[str]) -> None:
         """Send one pipeline of request IDs, waiting for the gateway if it is down, and record the outcome."""
@@ -38,25 +38,25 @@ class Traffic:
         else:
             history.info(index, "send", "no response from the upstream service")
 
-    async def send_steadily(self, gateway: str, user: str, parts: list[list[str]], lasts_ms: float) -> None:
+    async def send_steadily(self, gateway: str, user: str, pipelines: list[list[str]], duration_ms: float) -> None:
         """Send the pipelines in `pipelines` one at a time, spread evenly over `duration_ms`.
 
         After a slow response the pace stays the same, because catching up would cause a burst.
         """
         clock = asyncio.get_running_loop().time
         due_s = clock()
-        for part in parts:
+        for part in pipelines:
             await asyncio.sleep(due_s - clock())
             await self.send(gateway, user, part)
-            due_s = max(due_s + lasts_ms / 1_000 / len(parts), clock())
+            due_s = max(due_s + duration_ms / 1_000 / len(pipelines), clock())
 
-    async def _send_until_reached(self, gateway: str, user: str, requests: list[str]) -> Answer:
+    async def _send_until_reached(self, gateway: str, user: str, requests: list[str]) -> Response:
         while True:
             try:
                 # The client reports its own time; the gateway decides whether to trust it.
                 at_ms = self._process.wall_us() / 1_000
                 return await self._gateways[gateway].call("send", user=user, requests=requests, at_ms=at_ms)
-            except Unreached:
+            except RequestNotSent:
                 await asyncio.sleep(_RETRY_S)
 
 

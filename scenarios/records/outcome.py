@@ -75,7 +75,7 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
     how: str
     signal: str | None
     exit_code: int | None
-    last_words: tuple[str, ...]
+    last_output: tuple[str, ...] = msgspec.field(name="last_words")
     by_itself: bool
 
     @property
@@ -89,7 +89,7 @@ class AlertFired(msgspec.Struct, frozen=True):
     name: str
     at_s: float
     value: float
-    says: str
+    message: str = msgspec.field(name="says")
 
 
 class Outcome(msgspec.Struct, frozen=True):
@@ -105,7 +105,7 @@ class Outcome(msgspec.Struct, frozen=True):
 
     slug: str
     variant: str
-    toggles: dict[str, str]
+    settings: dict[str, str] = msgspec.field(name="toggles")
     seed: int
     scale: float
     verdict: Status
@@ -114,9 +114,9 @@ class Outcome(msgspec.Struct, frozen=True):
     metrics: dict[str, int | float]
     duration_s: float
     run_dir: str
-    why: str = ""
-    by_hand: tuple[str, ...] = ()
-    unwritten: str = ""
+    error: str = msgspec.field(default="", name="why")
+    manual_action_log: tuple[str, ...] = msgspec.field(default=(), name="by_hand")
+    write_error: str = msgspec.field(default="", name="unwritten")
     unexpected_exits: tuple[UnexpectedExit, ...] = ()
     alerts: tuple[AlertFired, ...] = ()
 
@@ -126,18 +126,21 @@ class Outcome(msgspec.Struct, frozen=True):
 
     def problems(self) -> tuple[str, ...]:
         """Return messages for the run's error, a failure to store the verdict, and unexpected exits."""
-        return (*filter(None, [self.why, self.unwritten]), *(exit.description for exit in self.unexpected_exits))
+        return (*filter(None, [self.error, self.write_error]), *(exit.description for exit in self.unexpected_exits))
 
-    def manual_actions(self) -> tuple[str, ...]:
+    def format_manual_actions(self) -> tuple[str, ...]:
         """Return the manual actions for display, with repeats collapsed into a count."""
         actions = (
-            fault_name(do) + space + target for do, space, target in (action.partition(" ") for action in self.by_hand)
+            fault_name(do) + space + target
+            for do, space, target in (action.partition(" ") for action in self.manual_action_log)
         )
         return tuple(f"{action} ×{times}" if times > 1 else action for action, times in Counter(actions).items())
 
 
-def outcome_without_run(slug: str, variant: str, toggles: dict[str, str], seed: int, scale: float, why: str) -> Outcome:
+def outcome_without_run(
+    slug: str, variant: str, settings: dict[str, str], seed: int, scale: float, error: str
+) -> Outcome:
     """Return the ERROR outcome of a run whose servers were unusable. It has no directory and no records."""
     return Outcome(
-        slug, variant, toggles, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", why=why
+        slug, variant, settings, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", error=error
     )

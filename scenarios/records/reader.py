@@ -12,7 +12,7 @@
     log/               the standard output and error of each process
 
 Invariants:
-- An undecodable record or a broken hash chain raises `RecordsBroken` with the file and line.
+- An undecodable record or a broken hash chain raises `RecordsDamaged` with the file and line.
 - Times are nanoseconds on one machine-wide monotonic clock, so they are comparable between processes.
 """
 
@@ -28,19 +28,19 @@ from cluster.core.errors import UNDECODABLE, FaultlineError
 from cluster.text.documents import DocumentError, check_json_structure
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
-from scenarios.lines import GENESIS, LINE_BYTES_MAX, digest
+from scenarios.lines import GENESIS_HASH, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence
 from scenarios.records.version import check_version
 
 # (phase, is a delay) of the log lines that show a fault took effect. A failpoint delay logs only hits.
 _IN_EFFECT = (("landed", False), ("hit", True))
-HAND = "hand"  # the trigger (`on`) of a manually injected fault
-KILLED = -9  # the exit status after SIGKILL
+MANUAL_TRIGGER = "hand"  # the trigger (`on`) of a manually injected fault
+SIGKILL_STATUS = -9  # the exit status after SIGKILL
 IN_PROGRESS = 409  # the response status for "still in progress"; the client retries
 T = TypeVar("T")
 
 
-class RecordsBroken(FaultlineError):
+class RecordsDamaged(FaultlineError):
     """The records are damaged. `where` is the file and line, and `reason` the problem."""
 
     def __init__(self, where: str, reason: str) -> None:
@@ -49,18 +49,18 @@ class RecordsBroken(FaultlineError):
         self.reason = reason
 
 
-class Params(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class RunParams(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The parameters of a run. `scale` multiplies every duration of the incident."""
 
     slug: str
     variant: str
-    toggles: dict[str, str]
+    settings: dict[str, str] = msgspec.field(name="toggles")
     seed: int
     scale: float = 1.0
 
 
 class Line(msgspec.Struct, frozen=True):
-    """One record and its location (`ledger/payd.jsonl:12`). Indexing a missing field raises `RecordsBroken`."""
+    """One record and its location (`ledger/payd.jsonl:12`). Indexing a missing field raises `RecordsDamaged`."""
 
     where: str
     data: dict[str, Any]
@@ -69,13 +69,13 @@ class Line(msgspec.Struct, frozen=True):
         try:
             return self.data[field]
         except KeyError:
-            raise RecordsBroken(self.where, f"has no field {field!r}") from None
+            raise RecordsDamaged(self.where, f"has no field {field!r}") from None
 
     def get(self, field: str) -> Any:
         return self.data.get(field)
 
 
-class Judgement(msgspec.Struct, frozen=True):
+class OracleResult(msgspec.Struct, frozen=True):
     """An oracle's findings, from which the verdict is computed. Each set of conditions maps a label to True if met.
 
     Attributes:
@@ -91,7 +91,7 @@ class Judgement(msgspec.Struct, frozen=True):
     violations: tuple[Evidence, ...]
     coverage: dict[str, bool]
     metrics: dict[str, int | float]
-    cured: dict[str, bool] = {}
+    fixed: dict[str, bool] = msgspec.field(default_factory=dict, name="cured")
     finished: dict[str, bool] = {}
 
 
@@ -102,7 +102,7 @@ class Pause(msgspec.Struct, frozen=True):
     until_ns: int | None
 
 
-class Asked(msgspec.Struct, frozen=True):
+class IntentOutcomes(msgspec.Struct, frozen=True):
     """The outcome of each of a client's intents (logical operations), with the history line that shows it.
 
     Attributes:
@@ -112,46 +112,46 @@ class Asked(msgspec.Struct, frozen=True):
         unfinished: Intents that had none of these outcomes when the run ended.
     """
 
-    told: dict[str, Line]
-    refused: dict[str, Line]
+    succeeded: dict[str, Line]
+    rejected: dict[str, Line]
     given_up: dict[str, Line]
     unfinished: tuple[str, ...]
 
 
 class Records:
-    """Read access to one run directory. Methods raise `RecordsBroken` for damaged files."""
+    """Read access to one run directory. Methods raise `RecordsDamaged` for damaged files."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
 
-    def params(self) -> Params:
+    def params(self) -> RunParams:
         """Read the run's parameters. Raise `NewerFormat` if a newer release wrote the directory."""
         check_version(self._root)
-        return self._read_json("params.json", Params)
+        return self._read_json("params.json", RunParams)
 
-    def truth(self) -> dict[str, Any]:
+    def generated_input(self) -> dict[str, Any]:
         """Read the input that was generated from the seed before the run. Its key "workload" holds the workload."""
         return self._read_json("truth.json", dict[str, Any])
 
-    def faults(self) -> list[Line]:
+    def fault_log(self) -> list[Line]:
         """Return the lines of `faults.jsonl`, which `scenarios.faults.log` describes."""
         return list(self._lines("faults.jsonl"))
 
-    def by_hand(self) -> tuple[str, ...]:
+    def manual_action_log(self) -> tuple[str, ...]:
         """Return the user's manual actions in order, such as "set fencing=on" and "pause w1"."""
         done = (
             line
-            for line in self.faults()
+            for line in self.fault_log()
             if line["phase"] == "chosen"
-            or (line["on"] == HAND and (line["phase"], line["do"] == "delay") in _IN_EFFECT)
+            or (line["on"] == MANUAL_TRIGGER and (line["phase"], line["do"] == "delay") in _IN_EFFECT)
         )
         return tuple(f"{line['do']} {line['target']}" for line in done)
 
-    def supervisor(self) -> list[Line]:
+    def supervisor_log(self) -> list[Line]:
         """Return the starts, stops, continues and exits of all processes."""
         return list(self._lines("supervisor.jsonl"))
 
-    def all_done(self) -> bool:
+    def all_clients_finished(self) -> bool:
         """Return whether all clients finished before the run reached its time limit."""
         return any(line.get("done") for line in self._endings())
 
@@ -159,7 +159,7 @@ class Records:
         """Return when the runner ended the run, or 0 if that was not recorded."""
         return max((line["mono_ns"] for line in self._endings()), default=0)
 
-    def worked_ns(self) -> tuple[int, int] | None:
+    def workload_span_ns(self) -> tuple[int, int] | None:
         """Return the start and end of the workload, or None if either was not recorded."""
         began = [line["mono_ns"] for line in self._lines("phases.jsonl") if line["phase"] == "running"]
         return (began[0], self.ended_ns()) if began and self.ended_ns() else None
@@ -178,38 +178,38 @@ class Records:
     def ledger(self, name: str) -> list[Line]:
         """Return a ledger's lines after verifying its hash chain.
 
-        A missing ledger raises `RecordsBroken`, unless its process never started because its trigger did not occur.
+        A missing ledger raises `RecordsDamaged`, unless its process never started because its trigger did not occur.
         """
         if not (self._root / "ledger" / f"{name}.jsonl").is_file():
-            started = {line["process"] for line in self.supervisor() if line["event"] == "started"}
+            started = {line["process"] for line in self.supervisor_log() if line["event"] == "started"}
             if started and name not in started:
                 return []
-            raise RecordsBroken(f"ledger/{name}.jsonl", "is missing")
+            raise RecordsDamaged(f"ledger/{name}.jsonl", "is missing")
         lines = []
-        before = GENESIS
+        before = GENESIS_HASH
         for number, (raw, line) in enumerate(self._raw_lines(f"ledger/{name}.jsonl")):
             if line["seq"] != number or line["prev_sha"] != before:
-                raise RecordsBroken(line.where, "hash chain mismatch: this line or the previous one was modified")
+                raise RecordsDamaged(line.where, "hash chain mismatch: this line or the previous one was modified")
             before = digest(raw)
             lines.append(line)
         return lines
 
-    def ledgers(self) -> list[str]:
+    def ledger_names(self) -> list[str]:
         """Return the names of the processes that wrote a ledger."""
-        return self.writers("ledger")
+        return self.processes_with_records("ledger")
 
-    def writers(self, folder: str) -> list[str]:
+    def processes_with_records(self, folder: str) -> list[str]:
         """Return the processes that have a file in `folder`: "ledger", "history" or "trace"."""
         return sorted(path.stem for path in (self._root / folder).glob("*.jsonl"))
 
-    def said(self, folder: str, process: str) -> list[Line]:
+    def process_records(self, folder: str, process: str) -> list[Line]:
         """Return all records of one process in `folder`, without verifying a hash chain."""
         return list(self._lines(f"{folder}/{process}.jsonl"))
 
     def pauses(self, process: str) -> list[Pause]:
         """Return the periods in which a process was stopped, as observed by its parent."""
         found: list[Pause] = []
-        for line in self.supervisor():
+        for line in self.supervisor_log():
             if line["process"] != process:
                 continue
             if line["event"] == "stopped":
@@ -229,35 +229,43 @@ class Records:
             line for line in self.history(process) if line["type"] == "invoke" and stops and line["time"] > stops[0]
         ]
 
-    def births(self, process: str) -> list[int]:
+    def start_times_ns(self, process: str) -> list[int]:
         """Return the times at which a process started, as observed by its parent."""
         return [
-            line["mono_ns"] for line in self.supervisor() if line["process"] == process and line["event"] == "started"
+            line["mono_ns"]
+            for line in self.supervisor_log()
+            if line["process"] == process and line["event"] == "started"
         ]
 
-    def deaths(self, process: str, *, killed: bool = False) -> list[int]:
+    def exit_times_ns(self, process: str, *, killed: bool = False) -> list[int]:
         """Return the times at which a process exited; with `killed`, only those caused by SIGKILL."""
-        ends = (line for line in self.supervisor() if line["process"] == process and line["event"] == "exited")
-        return [line["mono_ns"] for line in ends if not killed or line["status"] == KILLED]
+        ends = (line for line in self.supervisor_log() if line["process"] == process and line["event"] == "exited")
+        return [line["mono_ns"] for line in ends if not killed or line["status"] == SIGKILL_STATUS]
 
-    def lives(self, process: str, at_ns: int) -> bool:
+    def is_alive_at(self, process: str, at_ns: int) -> bool:
         """Return whether a process existed at `at_ns`. A paused process counts as existing."""
-        return sum(at <= at_ns for at in self.births(process)) > sum(at <= at_ns for at in self.deaths(process))
+        return sum(at <= at_ns for at in self.start_times_ns(process)) > sum(
+            at <= at_ns for at in self.exit_times_ns(process)
+        )
 
-    def last_words(self, process: str, which: int = 0) -> Line | None:
+    def last_event_before_kill(self, process: str, kill_index: int = 0) -> Line | None:
         """Return a process's last trace event before a SIGKILL, or None. `kill_index` selects the kill, from 0."""
-        deaths = self.deaths(process, killed=True)
-        events = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
+        deaths = self.exit_times_ns(process, killed=True)
+        events = [
+            line for line in self.trace(process) if len(deaths) > kill_index and line["mono_ns"] < deaths[kill_index]
+        ]
         return events[-1] if events else None
 
-    def stranded(self, server: str, client: str, kind: str) -> list[Line]:
+    def unacknowledged_before_exit(self, server: str, client: str, kind: str) -> list[Line]:
         """Return the effects that a server recorded just before an exit, and whose responses never reached the client.
 
         For each exit, only the last ledger line counts, and only if it is of this `kind`.
         """
         ledger = self.ledger(server)
         unanswered = {line["index"] for line in self.history(client) if line["type"] == "info"}
-        incarnations = ([line for line in ledger if line["mono_ns"] < died_ns] for died_ns in self.deaths(server))
+        incarnations = (
+            [line for line in ledger if line["mono_ns"] < died_ns] for died_ns in self.exit_times_ns(server)
+        )
         last = [max(incarnation, key=lambda line: line["seq"]) for incarnation in incarnations if incarnation]
         return [line for line in last if line["kind"] == kind and line["request"] in unanswered]
 
@@ -265,9 +273,9 @@ class Records:
         try:
             return msgspec.json.decode(self._read(name), type=kind)
         except FileNotFoundError:
-            raise RecordsBroken(name, "is missing") from None
+            raise RecordsDamaged(name, "is missing") from None
         except UNDECODABLE as error:
-            raise RecordsBroken(name, str(error)) from None
+            raise RecordsDamaged(name, str(error)) from None
 
     def _lines(self, name: str) -> Iterator[Line]:
         return (line for _, line in self._raw_lines(name))
@@ -275,23 +283,23 @@ class Records:
     def _raw_lines(self, name: str) -> Iterator[tuple[bytes, Line]]:
         content = self._read(name) if (self._root / name).exists() else b""
         if content and not content.endswith(b"\n"):
-            raise RecordsBroken(name, "is truncated in the middle of a line")
+            raise RecordsDamaged(name, "is truncated in the middle of a line")
         for number, raw in enumerate(content.splitlines(), 1):
             yield raw, Line(f"{name}:{number}", _decode_record(raw, f"{name}:{number}"))
 
     def _read(self, name: str) -> bytes:
-        """Read a file of the run. Raise `RecordsBroken` if it is not a regular file or exceeds a limit."""
+        """Read a file of the run. Raise `RecordsDamaged` if it is not a regular file or exceeds a limit."""
         try:
             content = read_file(self._root / name, RUN_FILE_BYTES_MAX)
             check_json_structure(content)
         except (RejectedFile, DocumentError) as error:
-            raise RecordsBroken(name, error.reason) from None
+            raise RecordsDamaged(name, error.reason) from None
         if content.count(b"\n") + content.count(b"\r") > RUN_FILE_LINES_MAX:
-            raise RecordsBroken(name, f"exceeds the limit of {RUN_FILE_LINES_MAX:,} lines")
+            raise RecordsDamaged(name, f"exceeds the limit of {RUN_FILE_LINES_MAX:,} lines")
         return content
 
 
-def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> Asked:
+def classify_intents(intent_ids: Iterable[str], history: Iterable[Line], timeouts_max: int) -> IntentOutcomes:
     """Classify each intent by its outcome in the client's history.
 
     An intent is one logical operation. The client retries it until it gets a response or has had more than
@@ -314,22 +322,22 @@ def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> 
     given_up = {
         intent_id: lines[-1]
         for intent_id, lines in timeouts.items()
-        if intent_id not in answered and len(lines) > silences_max
+        if intent_id not in answered and len(lines) > timeouts_max
     }
-    return Asked(
+    return IntentOutcomes(
         succeeded,
         refused,
         given_up,
-        tuple(intent_id for intent_id in dict.fromkeys(wanted) if intent_id not in answered | given_up.keys()),
+        tuple(intent_id for intent_id in dict.fromkeys(intent_ids) if intent_id not in answered | given_up.keys()),
     )
 
 
-def read_from_ns(disks: Iterable[Line]) -> int:
+def first_dump_ns(dumps: Iterable[Line]) -> int:
     """Return when the earliest disk dump (`kit/storedump.py`) began. Later writes may be missing from the dumps."""
-    return min((line.get("from_ns") or line["mono_ns"] for line in disks), default=0)
+    return min((line.get("from_ns") or line["mono_ns"] for line in dumps), default=0)
 
 
-def once_each(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
+def arrived_exactly_once(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
     """Return whether a service's ledger has each request that the gateways forwarded exactly once.
 
     `sends` are the clients' history lines (`kit/traffic.py`), and `arrivals` are the service's ledger lines. If a batch
@@ -357,8 +365,8 @@ _decoder = msgspec.json.Decoder(dict[str, Any])
 
 def _decode_record(raw: bytes, where: str) -> dict[str, Any]:
     if len(raw) > LINE_BYTES_MAX:
-        raise RecordsBroken(where, f"is longer than {LINE_BYTES_MAX} bytes")
+        raise RecordsDamaged(where, f"is longer than {LINE_BYTES_MAX} bytes")
     try:
         return _decoder.decode(raw)
     except UNDECODABLE as error:
-        raise RecordsBroken(where, f"is not a JSON object: {error}") from None
+        raise RecordsDamaged(where, f"is not a JSON object: {error}") from None

@@ -18,10 +18,10 @@ from cluster.backends.group import INSTALLED_PROGRAMS
 from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.card.aliases import standard_value
-from scenarios.card.backends import Backend, needed_backends, options, server_names
-from scenarios.card.faults import LINK_VERBS, Fault
-from scenarios.card.links import crossing_pairs, read_sides
-from scenarios.card.model import PEERS, IncidentSpec, condition_holds
+from scenarios.card.backends import Backend, needed_backends, server_names, server_options
+from scenarios.card.faults import LINK_FAULTS, Fault
+from scenarios.card.links import crossing_pairs, parse_link_target
+from scenarios.card.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_holds
 from scenarios.run.servers import check_packages, substitute_program
 
 Urls = Mapping[str, tuple[str, ...]]
@@ -42,7 +42,7 @@ def probe_external_servers(spec: IncidentSpec, urls: Urls, runs: Iterable[Mappin
     used = {
         name: backend
         for settings in runs
-        for name, backend in needed_backends(spec.backend, settings).items()
+        for name, backend in needed_backends(spec.backends, settings).items()
         if name in urls
     }
     check_packages(used, urls)
@@ -53,14 +53,14 @@ def probe_external_servers(spec: IncidentSpec, urls: Urls, runs: Iterable[Mappin
     }
     found = probe_backends(probes) if probes else {}
     for name, finding in found.items():
-        if finding.refused:
-            raise EnvironmentFailed(f"--backend {name}: {finding.refused}")
+        if finding.error:
+            raise EnvironmentFailed(f"--backend {name}: {finding.error}")
     min_ttl_ms = {
-        name: found[name].least_ms if name in found else 0 for name, backend in used.items() if backend.kind == "etcd"
+        name: found[name].min_ttl_ms if name in found else 0 for name, backend in used.items() if backend.kind == "etcd"
     }
     return max(
         (
-            _scale_for_leases(spec.backend[name], settings, scale, min_ttl_ms[name])
+            _scale_for_leases(spec.backends[name], settings, scale, min_ttl_ms[name])
             for name in min_ttl_ms
             for settings in runs
         ),
@@ -77,13 +77,13 @@ def _servers_needed(backend: Backend) -> int:
 
 def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: float, min_ttl_ms: int) -> float:
     """Return the smallest time scale, at least `scale`, at which etcd grants the incident's lease TTL exactly."""
-    requested_ms = lease_ms(options(backend, settings)) * scale
+    requested_ms = lease_ms(server_options(backend, settings)) * scale
     return scale * max(1_000 * math.ceil(requested_ms / 1_000), min_ttl_ms) / requested_ms if requested_ms else scale
 
 
 def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
     """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring."""
-    for name, backend in needed_backends(spec.backend, settings).items():
+    for name, backend in needed_backends(spec.backends, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
                 f"--backend {name}: a manual run must freeze its servers, which is not possible with this backend; "
@@ -94,7 +94,7 @@ def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], ur
 def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
     """Raise `UsageError` if a run with these settings needs something that the given servers do not support."""
     for name, given in urls.items():
-        program = substitute_program(spec.backend[name], given)
+        program = substitute_program(spec.backends[name], given)
         if feature := next(_unsupported_features(spec, settings, name, program), ""):
             required = (
                 "the built-in Raft cluster"
@@ -109,15 +109,15 @@ def _unsupported_features(spec: IncidentSpec, values: Mapping[str, str], name: s
 
     `program` is the substitute program, or "" for external servers.
     """
-    backend = spec.backend[name]
+    backend = spec.backends[name]
     if settings := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
         yield f"{spec.slug} configures {', '.join(settings)}, which"
-    for setting in backend.own_only:
+    for setting in backend.builtin_only:
         if condition_holds(setting, values):
             yield setting
-    for i, fault in enumerate(spec.fault):
+    for i, fault in enumerate(spec.faults):
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
-        possible = program and not (fault.do == "loss" and backend.kind in PEERS)
+        possible = program and not (fault.do == "loss" and backend.kind in BUILTIN_CLUSTER_KINDS)
         if not possible and _targets_servers(fault, name, server_names(name, backend)):
             yield f"fault[{i}] of {spec.slug} ({standard_value(fault.do)})"
 
@@ -126,7 +126,7 @@ def _substitute_hint(spec: IncidentSpec, settings: Mapping[str, str], name: str)
     """Suggest the substitute programs that would support this run."""
     programs = [
         program
-        for program in INSTALLED_PROGRAMS.get(spec.backend[name].kind, ())
+        for program in INSTALLED_PROGRAMS.get(spec.backends[name].kind, ())
         if not why_unusable(spec, settings, {name: (program,)})
     ]
     return "".join(f" (try --backend {name}={program})" for program in programs)
@@ -147,8 +147,8 @@ def _targets_servers(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
     def members(word: str) -> tuple[str, ...]:
         return servers if word.partition(".")[0] == name else (word,)
 
-    if fault.do not in LINK_VERBS:
+    if fault.do not in LINK_FAULTS:
         return not {*members(fault.target)}.isdisjoint(servers)
-    sides = read_sides(fault.target)
+    sides = parse_link_target(fault.target)
     assert sides is not None, "the spec was validated"
     return any(a in servers and b in servers for a, b in crossing_pairs(sides, members))

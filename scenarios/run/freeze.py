@@ -23,7 +23,7 @@ import msgspec
 from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.workload.run_clock import install_clock
-from scenarios.faults.log import Step
+from scenarios.faults.log import FaultStep
 from scenarios.faults.timeline import Timeline
 from scenarios.run.processes import Processes
 from scenarios.run.servers import Servers
@@ -44,7 +44,7 @@ class FreezeOptions(msgspec.Struct, frozen=True):
 
     clock: str
     answers: tuple[str, ...] | None = None
-    by_hand: bool = True
+    is_manual: bool = True
 
 
 class RunFreezer:
@@ -67,7 +67,7 @@ class RunFreezer:
     ) -> None:
         self.clock = options.clock if options is not None else ""
         self._clock_writer = LabClockWriter(self.clock)
-        self._asks_operator = options is not None and options.by_hand
+        self._asks_operator = options is not None and options.is_manual
         self._freeze_requested = False  # an operator requested the freeze, as opposed to a question
         self._answers = list(options.answers) if options is not None and options.answers is not None else None
         self._timeline = timeline
@@ -77,7 +77,9 @@ class RunFreezer:
         self._record_phase = record_phase
         # A fault that moves from one process to the next is decided once: identity -> (target, whether it is injected).
         self._series_decisions: dict[tuple[str, str, str], tuple[str, bool]] = {}
-        self._steps: list[tuple[Step, str]] = []  # the open question: each step and the process stopped at it, or ""
+        self._steps: list[
+            tuple[FaultStep, str]
+        ] = []  # the open question: each step and the process stopped at it, or ""
         self._frozen_since_ns = 0  # machine time at which the freeze began; 0 while running
         self._tasks: asyncio.TaskGroup
         self._servers_stopped = asyncio.Event()  # set once the servers have frozen their own timers
@@ -102,7 +104,7 @@ class RunFreezer:
         """Whether a question is open."""
         return bool(self._steps)
 
-    def ask(self, steps: tuple[Step, ...], process: str = "") -> None:
+    def ask(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
         """Ask the operator whether to inject these steps. Steps that are due together form one question.
 
         `process` is the process that stops itself at the steps' failpoint, if there is one.
@@ -196,7 +198,7 @@ class RunFreezer:
         self._tasks.create_task(self._resume_after_answer(text))
         return response
 
-    def _decide(self, steps: tuple[Step, ...], inject: bool, process: str = "") -> None:
+    def _decide(self, steps: tuple[FaultStep, ...], inject: bool, process: str = "") -> None:
         """Approve the steps if `inject` is true, and skip them otherwise."""
         if not inject:
             self._timeline.skip_steps(steps)
@@ -220,6 +222,6 @@ class RunFreezer:
         self._processes.resume(self._timeline.processes.pending_pauses)
 
 
-def _fault_identity(step: Step) -> tuple[str, str, str]:
+def _fault_identity(step: FaultStep) -> tuple[str, str, str]:
     """Return a key that is shared by all steps of one planned fault that moves from process to process."""
     return (step.fault.do, step.fault.on, step.fault.why)

@@ -27,17 +27,17 @@ from cluster.processes.owner import ZYGOTE_GONE
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from scenarios import process_messages as control
 from scenarios.card.model import IncidentSpec, with_live_setting
-from scenarios.card.processes import Proc, arguments
+from scenarios.card.processes import ProcessSpec, resolve_arguments
 from scenarios.faults.links import LinkInjector
 from scenarios.faults.manual import ManualFaults
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.lines import LineFile, now_ns
-from scenarios.records import Params
+from scenarios.records import RunParams
 from scenarios.records.outcome import UnexpectedExit
 from scenarios.run.freeze import FreezeOptions, RunFreezer
 from scenarios.run.processes import Processes
-from scenarios.run.proxies import APP, Proxies
+from scenarios.run.proxies import PROXY_APP, Proxies
 from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
 from scenarios.watch.messages import GO
@@ -77,7 +77,7 @@ class Orchestrator:
     def __init__(
         self,
         spec: IncidentSpec,
-        params: Params,
+        params: RunParams,
         workload: Any,
         environment: RunEnvironment,
         supervisor: LineFile,
@@ -86,18 +86,18 @@ class Orchestrator:
         failpoints: tuple[str, ...] = (),
         freeze_options: FreezeOptions | None = None,
         *,
-        waits: bool = False,
+        waits_for_go: bool = False,
     ) -> None:
         self._spec = spec
         self._params = params
-        self._settings = dict(params.toggles)
+        self._settings = dict(params.settings)
         self._workload = workload
         self._environment = environment
         self._started: set[str] = set()
         self._ready: set[str] = set()
         self._armed: set[str] = set()
         self._done: set[str] = set()
-        self._awaiting_go = waits
+        self._awaiting_go = waits_for_go
         self._workload_started = False
         self._ending = False
         self._ended_ns = 0
@@ -122,12 +122,12 @@ class Orchestrator:
             self._restart,
             injectors,
             self._resolve_target,
-            lambda name, ms: self._processes.send(name, control.Skew(ms)),
+            lambda name, ms: self._processes.send(name, control.SetSkew(ms)),
             self._processes.send,
         )
-        self._timeline = Timeline(spec.fault, params.toggles, params.scale, faults, actuators)
+        self._timeline = Timeline(spec.faults, params.settings, params.scale, faults, actuators)
         self._restarts = ServerRestarts(
-            environment.servers.restarts_ms(params.scale), self._restart, self._timeline.later
+            environment.servers.restart_delays_ms(params.scale), self._restart, self._timeline.call_later
         )
         links = ManualLinkFaults(
             self._timeline.links,
@@ -137,7 +137,7 @@ class Orchestrator:
             environment.proxies.calls,
         )
         self._manual_faults = ManualFaults(
-            self._timeline, links, {proc.name for proc in spec.proc}, self._processes.send, self._change_setting
+            self._timeline, links, {proc.name for proc in spec.processes}, self._processes.send, self._change_setting
         )
         self._phases = phases
         self.freezer = RunFreezer(
@@ -215,11 +215,11 @@ class Orchestrator:
         self.freezer.begin(tasks)
         self._record_phase("servers")
         for name in self._environment.proxies.names:  # first, because one server may be a client of another
-            self._start_process(name, APP, self._environment.proxies.args(name))
+            self._start_process(name, PROXY_APP, self._environment.proxies.args(name))
         await self._wait_until_empty(lambda: self._started - self._ready, "did not become ready")
         await self._open_servers(tasks)
         self._record_phase("processes")
-        first = [proc for proc in self._spec.proc if not proc.start_on]
+        first = [proc for proc in self._spec.processes if not proc.start_on]
         # Start clients last, because they connect immediately.
         for group in ([proc for proc in first if not proc.client], [proc for proc in first if proc.client]):
             for proc in group:
@@ -235,12 +235,12 @@ class Orchestrator:
         self._record_phase("running")
         self._timeline.start()
         for name in sorted(self._started):
-            self._processes.send(name, control.Go())
+            self._processes.send(name, control.StartWorkload())
         await self._wait_for_workload()
 
     def _arm(self, name: str) -> list[control.Arm]:
         """Send a process its failpoint faults, and return the messages sent."""
-        arms = self._timeline.arms(name)
+        arms = self._timeline.arm_messages(name)
         for arm in arms:
             self._processes.send(name, arm)
         return arms
@@ -266,20 +266,22 @@ class Orchestrator:
         launch = servers.launch(name, self._environment.proxies.urls(name, {**servers.urls, **servers.peers}))
         self._processes.start(name, launch.entry, launch.payload)
 
-    def _start(self, proc: Proc) -> None:
-        self._start_process(proc.name, proc.module, arguments(proc, self._settings, self._workload, self._params.scale))
+    def _start(self, proc: ProcessSpec) -> None:
+        self._start_process(
+            proc.name, proc.module, resolve_arguments(proc, self._settings, self._workload, self._params.scale)
+        )
 
     def _start_process(self, name: str, app: str, args: dict[str, Any]) -> None:
         environment = self._environment
-        start = control.Start(
+        start = control.ProcessConfig(
             name=name,
             app=app,
             args=args,
-            toggles=self._settings,
+            settings=self._settings,
             seed=zlib.crc32(f"{self._params.seed}/{name}".encode()),
-            control=self._processes.control_path,
-            records=str(environment.records),
-            work=str(environment.work),
+            control_socket=self._processes.control_path,
+            records_dir=str(environment.records),
+            work_dir=str(environment.work),
             backends=environment.proxies.urls(name, environment.servers.urls),
             key_prefix=f"faultline:{environment.records.name}:",
             routes=environment.proxies.routes(name),
@@ -295,9 +297,9 @@ class Orchestrator:
         if name in self._environment.servers.names:
             self._launch(name)
         elif name in self._environment.proxies.names:
-            self._start_process(name, APP, self._environment.proxies.args(name))
+            self._start_process(name, PROXY_APP, self._environment.proxies.args(name))
         else:
-            self._start(next(proc for proc in self._spec.proc if proc.name == name))
+            self._start(next(proc for proc in self._spec.processes if proc.name == name))
         return True
 
     def _on_rules_applied(self, injector: str, version: int) -> None:
@@ -320,8 +322,8 @@ class Orchestrator:
         return self._execute_manual(text)
 
     def _execute_manual(self, text: str) -> str:
-        live_settings = {setting.name: setting.values for setting in self._spec.toggle if setting.hot}
-        editors = tuple(proc.name for proc in self._spec.proc if proc.editor)
+        live_settings = {setting.name: setting.values for setting in self._spec.settings if setting.is_live}
+        editors = tuple(proc.name for proc in self._spec.processes if proc.editor)
         return self._manual_faults.execute(
             parse(
                 text,
@@ -339,13 +341,13 @@ class Orchestrator:
         self._environment.servers.apply_settings(settings)
         self._settings = settings
         for name in sorted(self._started):
-            self._processes.send(name, control.Set(setting, value))
+            self._processes.send(name, control.ChangeSetting(setting, value))
 
     def _send_changed_settings(self, name: str) -> None:
         """Send a new process the settings that differ from the initial ones: it may have missed a change."""
         for setting, value in self._settings.items():
-            if value != self._params.toggles[setting]:
-                self._processes.send(name, control.Set(setting, value))
+            if value != self._params.settings[setting]:
+                self._processes.send(name, control.ChangeSetting(setting, value))
 
     # ---- waiting ------------------------------------------------------------------------------------------------
 
@@ -394,7 +396,7 @@ class Orchestrator:
 
     def _unfinished_clients(self) -> set[str]:
         """Return the clients that have not finished, including those that have not started."""
-        return {proc.name for proc in self._spec.proc if proc.client} - self._done
+        return {proc.name for proc in self._spec.processes if proc.client} - self._done
 
     # ---- messages and process reports -------------------------------------------------------------------------------
 
@@ -404,26 +406,26 @@ class Orchestrator:
                 self._send_changed_settings(name)
                 self._timeline.clocks.resync(name)
                 self._timeline.links.resync(name)
-            case control.Skewed(name=name, skew_ms=skew_ms):
-                self._timeline.clocks.skewed(name, skew_ms)
+            case control.SkewApplied(name=name, skew_ms=skew_ms):
+                self._timeline.clocks.on_skew_applied(name, skew_ms)
             case control.Ready(name=name):
                 self._ready.add(name)
                 if self._workload_started:  # started late, or for the second time
                     self._arm(name)
-                    self._processes.send(name, control.Go())
+                    self._processes.send(name, control.StartWorkload())
             case control.Armed(name=name, failpoint=failpoint):
                 self._armed.add(f"{failpoint}@{name}")
             case control.Traced(name=name, event=event):
                 self._handle_trace_event(event, name)
-            case control.Acting(name=name, step=step, value=value):
+            case control.FailpointFired(name=name, step=step, value=value):
                 self._timeline.on_failpoint(name, step, value)
-            case control.Routed(name=name, version=version):
+            case control.RulesApplied(name=name, version=version):
                 self._timeline.applied(name, version)
-            case control.Caught(step=step, value=value):
+            case control.ResponseIntercepted(step=step, value=value):
                 self._timeline.on_response_fault(step, value)
             case control.Done(name=name):
                 self._done.add(name)
-            case control.Unwritten(why=why):
+            case control.RecordLost(why=why):
                 self._fail(why)
         self._state_changed.set()
 
@@ -431,7 +433,7 @@ class Orchestrator:
         self._timeline.on_trace_event(event, name)
         if self._ending:
             return  # processes still send trace events while they shut down
-        for proc in self._spec.proc:
+        for proc in self._spec.processes:
             if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
                 self._start(proc)
 
@@ -446,16 +448,16 @@ class Orchestrator:
         self._environment.servers.handle_report(report)
         match report:
             case Stopped(name=name, at_us=at_us):
-                if not (faults.stopped(name, at_us) or self._ending):
+                if not (faults.on_stopped(name, at_us) or self._ending):
                     self._manual_faults.record_external_stop(name, at_us)
             case Continued(name=name, at_us=at_us):
-                faults.continued(name, at_us)
+                faults.on_continued(name, at_us)
             case Started(name=name, at_us=at_us):
                 self._restarts.started(name)
-                faults.started(name, at_us)
+                faults.on_started(name, at_us)
             case Exited(name=name, status=status, at_us=at_us) if not self._ending:
                 self._ready.discard(name)
-                if faults.exited(name, status, at_us):
+                if faults.on_exited(name, status, at_us):
                     self._restarts.reset_backoff(name)
                 elif not (
                     self._environment.servers.exited_voluntarily(name, status) and self._restarts.schedule_restart(name)

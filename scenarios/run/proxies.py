@@ -21,10 +21,10 @@ from cluster.core.errors import UsageError
 from cluster.processes import ports
 from scenarios.card.links import Link, LinkProxy, LinkRule, Pair, backend_of, plan_proxies, proxies_between_members
 from scenarios.card.parts import duration_ms
-from scenarios.process_messages import Route, RunnerMessage
-from scenarios.records import Params
+from scenarios.process_messages import RunnerMessage, SetLinkRules
+from scenarios.records import RunParams
 
-APP = "kit.proxy"
+PROXY_APP = "kit.proxy"
 Groups = Mapping[str, tuple[str, ...]]
 
 
@@ -85,8 +85,8 @@ class Proxies:
         """Return `urls` with the proxies substituted that `process` must use, including those to its own peers."""
         found = {name: list(given) for name, given in urls.items()}
         for proxy in self._proxies.values():
-            if process in (proxy.link_proxy.src, *proxy.link_proxy.among) and proxy.url:
-                found[proxy.link_proxy.backend][proxy.link_proxy.rank] = proxy.url
+            if process in (proxy.link_proxy.src, *proxy.link_proxy.cluster_members) and proxy.url:
+                found[proxy.link_proxy.backend][proxy.link_proxy.server_index] = proxy.url
         return {name: tuple(given) for name, given in found.items()}
 
     def injectors(self, send: Callable[[str, RunnerMessage], None]) -> tuple[ProxyInjector, ...]:
@@ -103,12 +103,12 @@ class ProxyInjector:
         self._send = send
 
     def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
-        self._send(self.name, Route(version, tuple(rule for _, rule in sorted(rules.items()))))
+        self._send(self.name, SetLinkRules(version, tuple(rule for _, rule in sorted(rules.items()))))
 
 
-def prepare(
+def prepare_proxies(
     links: Iterable[Link],
-    params: Params,
+    params: RunParams,
     groups: Groups,
     urls: Groups,
     work: Path,
@@ -144,7 +144,7 @@ def prepare(
     )
     return Proxies(
         (
-            _build_proxy(link_proxy, port_by_proxy, peers if link_proxy.among else urls, params, work)
+            _build_proxy(link_proxy, port_by_proxy, peers if link_proxy.cluster_members else urls, params, work)
             for link_proxy in link_proxies
         ),
         servers,
@@ -157,11 +157,11 @@ def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) ->
 
 
 def _build_proxy(
-    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: Groups, params: Params, work: Path
+    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: Groups, params: RunParams, work: Path
 ) -> Proxy:
     """Build a proxy's process arguments: for RPC between two processes, or for a byte stream to a server."""
     delay_ms, jitter_ms = (
-        duration_ms(duration, params.toggles, params.scale)
+        duration_ms(duration, params.settings, params.scale)
         for duration in (link_proxy.link.delay_ms, link_proxy.link.jitter_ms)
     )
     args: dict[str, Any] = {"src": link_proxy.src, "dst": link_proxy.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
@@ -176,14 +176,14 @@ def _build_proxy(
             },
         )
     port = port_by_proxy[link_proxy.name]
-    target = urlsplit(urls[link_proxy.backend][link_proxy.rank])
-    if target.port is None or target.scheme in {form.secure for form in (ETCD, REDIS, MQTT)}:
+    target = urlsplit(urls[link_proxy.backend][link_proxy.server_index])
+    if target.port is None or target.scheme in {form.tls_scheme for form in (ETCD, REDIS, MQTT)}:
         # The proxy's address would not match the TLS certificate. Do not quote the URL: it may contain a password.
         raise UsageError(
             f"--backend {link_proxy.backend}: this incident proxies the connection, "
             "so the address must be HOST:PORT without TLS"
         )
-    if link_proxy.among:
+    if link_proxy.cluster_members:
         args["callers"] = {caller: str(pid_file(work / link_proxy.backend, caller)) for caller in link_proxy.callers}
     return Proxy(
         link_proxy,

@@ -11,14 +11,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping
 
-from scenarios.faults.log import Later
+from scenarios.faults.log import CallLater
 
 
 class ServerRestarts:
     """Schedules restarts. `delays_ms` holds each server's delays, and `restart` starts a server that is not running."""
 
     def __init__(
-        self, delays_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: Later
+        self, delays_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: CallLater
     ) -> None:
         self._delays_ms = delays_ms
         self._restart = restart

@@ -32,7 +32,7 @@ from scenarios.card.faults import failpoints_of
 from scenarios.card.model import IncidentSpec, resolve_settings, spec_for_settings, without_faults
 from scenarios.catalog import Incident
 from scenarios.lines import LineFile, write_atomically
-from scenarios.records import Params, RecordsBroken
+from scenarios.records import RecordsDamaged, RunParams
 from scenarios.records.outcome import Outcome, UnexpectedExit
 from scenarios.records.retention import in_use, prune
 from scenarios.records.version import write_version
@@ -40,9 +40,9 @@ from scenarios.run import proxies
 from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
 from scenarios.run.freeze import FreezeOptions
 from scenarios.run.orchestrator import Orchestrator, RunEnvironment
-from scenarios.run.servers import check_urls, preloads, prepare
+from scenarios.run.servers import check_urls, preloads, prepare_servers
 from scenarios.run.traces import Traces
-from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import RunFinished
 from scenarios.watch.request import Accepted
@@ -64,8 +64,8 @@ class UiProcess(msgspec.Struct, frozen=True):
         send_accepted: Sends the startup response, which names the socket to attach to.
     """
 
-    line: int
-    tell: Callable[[Accepted], None]
+    pipe_fd: int
+    send_accepted: Callable[[Accepted], None]
 
 
 # Computes and stores the verdict, given why the run failed ("" if it did not) and the unexpected exits.
@@ -82,17 +82,17 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
 
     This forks, so call it while the process has one thread and no event loop.
     """
-    spec = incident.card
+    spec = incident.spec
     rundir.require_utf8(runs)
     check_limits(spec.slug, files=_OPEN_FILES_MIN, processes=_PROCESSES_MIN)
     settings = resolve_settings(spec, options.variant, options.settings)
-    urls = check_urls(spec.backend, options.backends, spec.slug)
+    urls = check_urls(spec.backends, options.backends, spec.slug)
     check_external_servers(spec, settings, urls)
-    if options.by_hand and options.answers is None:
+    if options.is_manual and options.answers is None:
         check_servers_can_freeze(spec, settings, urls)
-    params = Params(spec.slug, options.variant, settings, choose_seed(options.seed), options.scale)
-    workload = [] if "workload" in options.without else incident.play.workload(random.Random(params.seed))
-    unchanged = not options.without and not options.by_hand and settings == spec.variant_settings(options.variant)
+    params = RunParams(spec.slug, options.variant, settings, choose_seed(options.seed), options.scale)
+    workload = [] if "workload" in options.without else incident.workload_module.workload(random.Random(params.seed))
+    unchanged = not options.without and not options.is_manual and settings == spec.variant_settings(options.variant)
     label = options.variant if unchanged else options.variant + _CHANGED_SUFFIX
     records = _create_records_dir(runs, f"{spec.slug}-{label}")
     with in_use(records):
@@ -108,8 +108,8 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
         def conclude(failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
             return _compute_and_store_verdict(incident, records, round(time.monotonic() - began_s, 3), failed, exits)
 
-        processes = {proc.name for proc in spec.proc}
-        failpoints = tuple(name for name in failpoints_of(incident.card.fault) if name.partition("@")[2] in processes)
+        processes = {proc.name for proc in spec.processes}
+        failpoints = tuple(name for name in failpoints_of(incident.spec.faults) if name.partition("@")[2] in processes)
         return _run_processes(spec, params, workload, urls, records, conclude, ui, failpoints, options)
 
 
@@ -118,16 +118,16 @@ def _compute_and_store_verdict(
 ) -> Outcome:
     """Compute and store the verdict. If an operator changed the run, add `-changed` to the name of its directory."""
     try:
-        outcome = judge(incident, records, duration_s, failed, exits)
-    except RecordsBroken as damage:  # even the parameters are unreadable, so the directory was removed from outside
+        outcome = compute_verdict(incident, records, duration_s, failed, exits)
+    except RecordsDamaged as damage:  # even the parameters are unreadable, so the directory was removed from outside
         raise EnvironmentFailed(f"{records}/{damage}") from None
-    if outcome.by_hand and not records.name.endswith(_CHANGED_SUFFIX):
+    if outcome.manual_action_log and not records.name.endswith(_CHANGED_SUFFIX):
         records = records.rename(records.with_name(records.name + _CHANGED_SUFFIX))
         outcome = msgspec.structs.replace(outcome, run_dir=str(records))
     try:
         write_verdict(records, outcome)
     except EnvironmentFailed as failed:  # the records are complete, so the verdict is still valid
-        return msgspec.structs.replace(outcome, unwritten=str(failed))
+        return msgspec.structs.replace(outcome, write_error=str(failed))
     return outcome
 
 
@@ -148,7 +148,7 @@ def _create_records_dir(runs: Path, label: str) -> Path:
 
 def _run_processes(
     spec: IncidentSpec,
-    params: Params,
+    params: RunParams,
     workload: Any,
     urls: dict[str, tuple[str, ...]],
     records: Path,
@@ -164,18 +164,18 @@ def _run_processes(
         work = rundir.make(base)
         stack.enter_context(remove_on_exit(work.path))
         stack.callback(work.close)
-        waits = options.waits and ui is not None
+        waits = options.waits_for_go and ui is not None
         freeze_options = (
-            FreezeOptions(str(work.path / "clock"), options.answers, options.by_hand)
-            if options.by_hand or waits
+            FreezeOptions(str(work.path / "clock"), options.answers, options.is_manual)
+            if options.is_manual or waits
             else None
         )
         if freeze_options is not None:
             lab_clock.create_clock_page(freeze_options.clock)
         traces = Traces(records / "trace")
         stack.callback(traces.close)
-        servers = prepare(
-            spec.backend,
+        servers = prepare_servers(
+            spec.backends,
             params,
             urls,
             work.path,
@@ -183,17 +183,30 @@ def _run_processes(
             stack,
             freeze_options.clock if freeze_options is not None else "",
         )
-        groups = {name: server_names(name, backend) for name, backend in spec.backend.items()}
-        links = proxies.prepare(spec.link, params, groups, servers.urls, work.path, stack, servers.peers)
-        apps = [*([proxies.APP] if links.names else []), *(proc.module for proc in spec.proc)]
-        modules = ("scenarios.kit.process", *dict.fromkeys(f"scenarios.{app}" for app in apps), *preloads(spec.backend))
+        groups = {name: server_names(name, backend) for name, backend in spec.backends.items()}
+        links = proxies.prepare_proxies(spec.links, params, groups, servers.urls, work.path, stack, servers.peers)
+        apps = [*([proxies.PROXY_APP] if links.names else []), *(proc.module for proc in spec.processes)]
+        modules = (
+            "scenarios.kit.process",
+            *dict.fromkeys(f"scenarios.{app}" for app in apps),
+            *preloads(spec.backends),
+        )
         zygote_pid, channel = fork_zygote(modules, str(work.path / "log" / "zygote.log"))
         logs = [LineFile(records / f"{name}.jsonl") for name in ("supervisor", "faults", "phases")]
         for log in logs:
             stack.callback(log.close)
         environment = RunEnvironment(records, work.path, servers, links)
         orchestrator = Orchestrator(
-            spec, params, workload, environment, logs[0], logs[1], logs[2], failpoints, freeze_options, waits=waits
+            spec,
+            params,
+            workload,
+            environment,
+            logs[0],
+            logs[1],
+            logs[2],
+            failpoints,
+            freeze_options,
+            waits_for_go=waits,
         )
         server = RunAttachServer(
             work.path,
@@ -220,8 +233,8 @@ async def _run_and_serve(
     """Run the incident while serving attached clients. Send all records before the verdict, which may move them."""
     await server.open()
     if ui is not None:
-        asyncio.get_running_loop().add_reader(ui.line, _on_ui_pipe_readable, ui.line, orchestrator.interrupt)
-        ui.tell(Accepted(server.path, str(records)))
+        asyncio.get_running_loop().add_reader(ui.pipe_fd, _on_ui_pipe_readable, ui.pipe_fd, orchestrator.interrupt)
+        ui.send_accepted(Accepted(server.path, str(records)))
     try:
         failed = await orchestrator.run(zygote_pid, channel)
         await server.send_remaining_records()

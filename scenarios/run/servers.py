@@ -22,10 +22,10 @@ from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from cluster.processes.zygote import Report
 from cluster.runtime import extras
-from scenarios.card.backends import Backend, needed_backends, options, server_names
+from scenarios.card.backends import Backend, needed_backends, server_names, server_options
 from scenarios.card.links import LinkRule, Pair
 from scenarios.card.model import condition_holds
-from scenarios.records import Params
+from scenarios.records import RunParams
 
 Urls = Mapping[str, tuple[str, ...]]
 
@@ -125,7 +125,7 @@ class Servers:
     ) -> None:
         self._groups = groups
         self._specs = specs
-        self._options = {name: options(specs[name], settings) for name in groups}
+        self._options = {name: server_options(specs[name], settings) for name in groups}
         # The backend of each server.
         self._backends = {server: name for name in groups for server in server_names(name, specs[name])}
         self.injectors = tuple(
@@ -164,19 +164,19 @@ class Servers:
         Raise `UsageError` for a setting that needs the built-in Raft cluster while a substitute program is in use.
         """
         for name, group in self._groups.items():
-            for setting in self._specs[name].own_only:
+            for setting in self._specs[name].builtin_only:
                 if condition_holds(setting, settings) and not group.injects_link_faults:
                     raise UsageError(f"{setting} requires the built-in Raft cluster for backend {name}")
         for name, group in self._groups.items():
-            current = options(self._specs[name], settings)
+            current = server_options(self._specs[name], settings)
             if current != self._options[name]:
                 self._options[name] = current
                 group.update_options(current)
 
-    def restarts_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
+    def restart_delays_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
         """Return each server's restart delays after a voluntary exit."""
         return {
-            server: tuple(wait * scale for wait in self._specs[name].restarts_ms)
+            server: tuple(wait * scale for wait in self._specs[name].restart_delays_ms)
             for server, name in self._backends.items()
         }
 
@@ -223,9 +223,9 @@ class Servers:
             group.close()
 
 
-def prepare(
+def prepare_servers(
     backends: Mapping[str, Backend],
-    params: Params,
+    params: RunParams,
     given: Urls,
     work: Path,
     trace: Trace,
@@ -236,7 +236,7 @@ def prepare(
 
     Raise `EnvironmentFailed` if a prerequisite is missing.
     """
-    needed = needed_backends(backends, params.toggles)
+    needed = needed_backends(backends, params.settings)
     check_packages(needed, given)
     programs = {name: substitute_program(backend, given.get(name, ())) for name, backend in needed.items()}
     managed = {name: backend for name, backend in needed.items() if name not in given or programs[name]}
@@ -254,7 +254,7 @@ def prepare(
             folder=work / name,
             seed=params.seed * 31 + number,
             scale=params.scale,
-            options=options(backend, params.toggles),
+            options=server_options(backend, params.settings),
             registry=groups[backend.registry].urls if backend.registry in groups else given.get(backend.registry, ()),
             clock=clock,
         )
@@ -262,7 +262,7 @@ def prepare(
     return Servers(
         groups,
         managed,
-        params.toggles,
+        params.settings,
         {name: urls for name, urls in given.items() if name in needed and name not in managed},
     )
 

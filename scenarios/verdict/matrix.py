@@ -42,7 +42,9 @@ class Cell(msgspec.Struct, frozen=True):
     starred: bool
     verdict: str = ""
     violations: int = 0
-    figures: dict[str, int | float] = {}  # the metrics shown in the cell
+    metrics: dict[str, int | float] = msgspec.field(
+        default_factory=dict, name="figures"
+    )  # the metrics shown in the cell
 
 
 class Table(msgspec.Struct, frozen=True):
@@ -56,8 +58,8 @@ class Table(msgspec.Struct, frozen=True):
 
     rows: str
     columns: str
-    says: str
-    star: str
+    caption: str = msgspec.field(name="says")
+    footnote: str = msgspec.field(name="star")
     cells: tuple[Cell, ...]
 
 
@@ -66,7 +68,7 @@ class Table(msgspec.Struct, frozen=True):
 
 def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
     """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
-    single = [(change,) for setting in spec.toggle for change in _settings_unlike_broken(spec, setting.name)]
+    single = [(change,) for setting in spec.settings for change in _settings_unlike_broken(spec, setting.name)]
     both = (
         product(_settings_unlike_broken(spec, spec.matrix.rows), _settings_unlike_broken(spec, spec.matrix.columns))
         if spec.matrix is not None
@@ -82,7 +84,7 @@ def name_of_run(settings: Settings) -> str:
 
 def _settings_unlike_broken(spec: IncidentSpec, name: str) -> list[str]:
     """Return `NAME=VALUE` for each value that differs from the broken variant's."""
-    setting = next(setting for setting in spec.toggle if setting.name == name)
+    setting = next(setting for setting in spec.settings if setting.name == name)
     return [f"{name}={value}" for value in setting.values if value != setting.broken]
 
 
@@ -109,8 +111,8 @@ def build_table(spec: IncidentSpec, rows: Sequence[Row]) -> Table | None:
     return Table(
         spec.matrix.rows,
         spec.matrix.columns,
-        " ".join(spec.matrix.says.split()),
-        spec.matrix.star,
+        " ".join(spec.matrix.caption.split()),
+        spec.matrix.footnote,
         tuple(_cells(spec, rows)),
     )
 
@@ -119,16 +121,16 @@ def _cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
     assert spec.matrix is not None
     crossed = spec.matrix
     outcomes = {row.changed: row.outcome for row in rows}
-    values = {setting.name: setting.values for setting in spec.toggle}
+    values = {setting.name: setting.values for setting in spec.settings}
     broken = spec.variant_settings("broken")
     for row, column in product(values[crossed.rows], values[crossed.columns]):
         settings = {crossed.rows: row, crossed.columns: column}
         changed = name_of_run(tuple(f"{name}={value}" for name, value in settings.items() if value != broken[name]))
         cell = Cell(row, column, changed, column in crossed.starred.get(row, ()))
         if (outcome := outcomes.get(changed)) is not None:
-            metrics = {name: outcome.metrics[name] for name in crossed.figures if name in outcome.metrics}
+            metrics = {name: outcome.metrics[name] for name in crossed.metrics if name in outcome.metrics}
             cell = msgspec.structs.replace(
-                cell, verdict=outcome.verdict, violations=outcome.violations.count, figures=metrics
+                cell, verdict=outcome.verdict, violations=outcome.violations.count, metrics=metrics
             )
         yield cell
 
@@ -164,7 +166,7 @@ def _wrap_hanging(head: str, text: str) -> list[str]:
 def _reason(row: Row) -> str:
     """Explain why a run did not pass: its error, its unmet conditions or the rules that it violated."""
     if row.outcome.verdict == "ERROR":
-        return row.outcome.why
+        return row.outcome.error
     if row.outcome.verdict == "VACUOUS":
         return f"conditions not met: {', '.join(name for name, met in row.outcome.conditions().items() if not met)}"
     return ", ".join(
@@ -186,10 +188,10 @@ def _table_lines(table: Table) -> list[str]:
     def line(head: str, texts: Sequence[str]) -> str:
         return _GAP.join((f"{head:<{first}}", *(f"{text:<{width[i]}}" for i, text in enumerate(texts)))).rstrip()
 
-    lines = ["", *textwrap.wrap(table.says, _WIDTH), "", line("", [table.columns]), line(table.rows, columns)]
+    lines = ["", *textwrap.wrap(table.caption, _WIDTH), "", line("", [table.columns]), line(table.rows, columns)]
     for name, cells in blocks.items():
         lines += [line("" if i else name, texts) for i, texts in enumerate(zip_longest(*cells, fillvalue=""))]
-    return lines + (textwrap.wrap(f"* {table.star}", _WIDTH, subsequent_indent=_GAP) if table.star else [])
+    return lines + (textwrap.wrap(f"* {table.footnote}", _WIDTH, subsequent_indent=_GAP) if table.footnote else [])
 
 
 def _cell_lines(cell: Cell) -> list[str]:
@@ -198,5 +200,5 @@ def _cell_lines(cell: Cell) -> list[str]:
     verdict = f"{cell.verdict} ({cell.violations})" if cell.violations else cell.verdict
     return [
         verdict + " *" * cell.starred,
-        *(f"{value:g} {name.replace('_', ' ')}" for name, value in cell.figures.items()),
+        *(f"{value:g} {name.replace('_', ' ')}" for name, value in cell.metrics.items()),
     ]

@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 
 from scenarios.card.alerts import Alert, ConditionedSource, Term, parse_terms
-from scenarios.card.view import KINDS, Source, evaluate_test, field, format_value
-from scenarios.records import Records, RecordsBroken
+from scenarios.card.view import KIND_FIELD_BY_FOLDER, Source, evaluate_test, field, format_value
+from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired
 
 EVALUATION_INTERVAL_NS = 100_000_000
@@ -86,7 +86,7 @@ class _Count(Metric):
         self.others += 1
 
     def value(self, now_ns: int) -> Value:
-        match self.term.verb:
+        match self.term.function:
             case "sum":
                 return self.sum
             case "newest":
@@ -109,7 +109,7 @@ class _GroupCounts(Metric):
         self.counts[self.key(record)] += 1
 
     def value(self, now_ns: int) -> Value:
-        if self.term.verb == "most":
+        if self.term.function == "most":
             return max(self.counts.values(), default=0)
         return self.counts.total() - len(self.counts)
 
@@ -146,7 +146,7 @@ class _Outstanding(Metric):
         self.since.pop(self.key(record), None)
 
     def value(self, now_ns: int) -> Value:
-        if self.term.verb == "oldest":
+        if self.term.function == "oldest":
             return (now_ns - min(self.since.values(), default=now_ns)) / NS_PER_S
         return sum(now_ns - at_ns >= self.term.after_s * NS_PER_S for at_ns in self.since.values())
 
@@ -205,12 +205,12 @@ def matches_source(of: ConditionedSource, record: SourceRecord) -> bool:
 class AlertEvaluator:
     """Evaluates one alert rule over one run. `baseline` is needed only by a rule that compares against one."""
 
-    def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, quiet: Value = None) -> None:
+    def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, baseline: Value = None) -> None:
         self.alert = alert
         self._began_ns = began_ns
         self._scale = scale
-        self._baseline = quiet
-        self._metrics = [_METRIC_TYPES[term.verb](term, began_ns) for term in parse_terms(alert.measure)]
+        self._baseline = baseline
+        self._metrics = [_METRIC_TYPES[term.function](term, began_ns) for term in parse_terms(alert.expression)]
         self._since_ns = 0
         self.fired: AlertFired | None = None
 
@@ -228,8 +228,8 @@ class AlertEvaluator:
         if any(value is None for value in values):
             return None
         first, *rest = [
-            value / self._scale if term.verb in ("silence", "oldest") else value
-            for value, term in zip(values, parse_terms(self.alert.measure), strict=True)
+            value / self._scale if term.function in ("silence", "oldest") else value
+            for value, term in zip(values, parse_terms(self.alert.expression), strict=True)
             if value is not None
         ]
         return first - sum(rest)
@@ -241,12 +241,12 @@ class AlertEvaluator:
             return value
         return None if not self._baseline else 100 * (value - self._baseline) / self._baseline
 
-    def check(self, now_ns: int, *, over: bool = False) -> AlertFired | None:
+    def check(self, now_ns: int, *, is_workload_over: bool = False) -> AlertFired | None:
         """Return the alert if it fires now, which happens at most once.
 
         A rule that compares against a baseline is evaluated only at the end of the workload (`is_workload_over`).
         """
-        if self.alert.against and not over:
+        if self.alert.against and not is_workload_over:
             return None
         value = self.value(now_ns)
         if self.fired is not None or value is None or not evaluate_test(self.alert.when, value):
@@ -257,7 +257,7 @@ class AlertEvaluator:
             return None
         shown = f"{value:.1f}".removesuffix(".0")
         at_s = round((now_ns - self._began_ns) / NS_PER_S, 1)
-        self.fired = AlertFired(self.alert.name, at_s, value, self.alert.say.replace("{value}", shown))
+        self.fired = AlertFired(self.alert.name, at_s, value, self.alert.message.replace("{value}", shown))
         return self.fired
 
 
@@ -268,7 +268,7 @@ def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertF
     """
     try:
         evaluators = replay_alerts([alert for alert in alerts if not alert.against], records)
-    except RecordsBroken:
+    except RecordsDamaged:
         return ()
     return tuple(
         sorted(
@@ -277,10 +277,12 @@ def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertF
     )
 
 
-def evaluate_metric(measure: str, records: Records) -> float:
+def evaluate_metric(expression: str, records: Records) -> float:
     """Return the value of a metric expression at the end of a run, or 0 if it is undefined."""
-    began_ns, ended_ns = records.worked_ns() or (0, 0)
-    evaluator = AlertEvaluator(Alert(name="", measure=measure, when="", say=""), began_ns, records.params().scale)
+    began_ns, ended_ns = records.workload_span_ns() or (0, 0)
+    evaluator = AlertEvaluator(
+        Alert(name="", expression=expression, when="", message=""), began_ns, records.params().scale
+    )
     for record in _records_in_order(records, evaluator.sources):
         evaluator.add(record)
     return evaluator.metric_value(ended_ns) or 0.0
@@ -290,7 +292,7 @@ def replay_alerts(
     alerts: Iterable[Alert], records: Records, baselines: Mapping[str, float] | None = None
 ) -> list[AlertEvaluator]:
     """Replay a finished run through the alert rules, and return their evaluators in the same order."""
-    began_ns, ended_ns = records.worked_ns() or (0, 0)
+    began_ns, ended_ns = records.workload_span_ns() or (0, 0)
     scale = records.params().scale
     evaluators = [AlertEvaluator(alert, began_ns, scale, alert.baseline(baselines or {})) for alert in alerts]
     waiting = _records_in_order(records, [of for evaluator in evaluators for of in evaluator.sources])
@@ -301,15 +303,17 @@ def replay_alerts(
                 evaluator.add(record)
             record = next(waiting, None)
         for evaluator in evaluators:
-            evaluator.check(tick_ns, over=tick_ns >= ended_ns)
+            evaluator.check(tick_ns, is_workload_over=tick_ns >= ended_ns)
     return evaluators
 
 
 def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[SourceRecord]:
     """Merge the files that the sources select, by timestamp. All processes share one clock."""
-    files = [(folder, name) for folder in KINDS for name in records.writers(folder)]
+    files = [(folder, name) for folder in KIND_FIELD_BY_FOLDER for name in records.processes_with_records(folder)]
     selected = [
-        (folder, name) for folder, name in files if any(source.is_of(f"{folder}/{name}.jsonl") for source in sources)
+        (folder, name)
+        for folder, name in files
+        if any(source.matches_file(f"{folder}/{name}.jsonl") for source in sources)
     ]
     return merge(
         *(_sorted_records(records, folder, name) for folder, name in selected), key=lambda record: record.at_ns
@@ -317,12 +321,12 @@ def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[S
 
 
 def _sorted_records(records: Records, folder: str, name: str) -> Iterator[SourceRecord]:
-    found = (read_record(folder, name, line.data) for line in records.said(folder, name))
+    found = (read_record(folder, name, line.data) for line in records.process_records(folder, name))
     return iter(sorted(found, key=lambda record: record.at_ns))
 
 
 def read_record(folder: str, process: str, line: dict[str, Any]) -> SourceRecord:
     """Wrap a decoded line of a process's ledger, history or trace."""
     return SourceRecord(
-        line.get("mono_ns", line.get("time", 0)), folder, process, str(line.get(KINDS[folder], "")), line
+        line.get("mono_ns", line.get("time", 0)), folder, process, str(line.get(KIND_FIELD_BY_FOLDER[folder], "")), line
     )

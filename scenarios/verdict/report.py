@@ -12,12 +12,12 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios import catalog
 from scenarios.card.faults import Fault
-from scenarios.card.model import IncidentSpec, SeedRow
+from scenarios.card.model import IncidentSpec, OriginalReport
 from scenarios.card.parts import DurationSpec
 from scenarios.card.view import View, rule_display_name
-from scenarios.catalog import Entry
+from scenarios.catalog import CatalogEntry
 from scenarios.faults.log import comparable_log
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome, fault_name, variant_name
 from scenarios.seed_rows import ReportRow
@@ -38,14 +38,14 @@ class Pair(msgspec.Struct, frozen=True):
 
     slug: str
     seed: int
-    good: bool
+    as_expected: bool = msgspec.field(name="good")
     same_faults: bool
     broken: Outcome
-    canonical: Outcome
+    fixed: Outcome = msgspec.field(name="canonical")
     why: str = ""
 
 
-class Case(msgspec.Struct, frozen=True):
+class CaseResult(msgspec.Struct, frozen=True):
     """One metamorphic case and its run.
 
     Attributes:
@@ -57,21 +57,21 @@ class Case(msgspec.Struct, frozen=True):
     name: str
     why: str
     expect: str
-    min_v: int
-    good: bool
+    min_violations: int = msgspec.field(name="min_v")
+    as_expected: bool = msgspec.field(name="good")
     outcome: Outcome
 
 
 def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> Pair:
     """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
     same = _faults(broken) == _faults(fixed)
-    failed = broken.verdict == "FAIL" and broken.violations.count >= spec.verdict.at_least
+    failed = broken.verdict == "FAIL" and broken.violations.count >= spec.verdict.min_violations
     as_expected = same and failed and fixed.verdict == "PASS"
     why = ""
     if not same and "ERROR" not in (broken.verdict, fixed.verdict):
         why = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
     elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
-        why = f"the broken run had {_violations(broken.violations.count)}; expected at least {spec.verdict.at_least}"
+        why = f"the broken run had {_violations(broken.violations.count)}; expected at least {spec.verdict.min_violations}"
     return Pair(broken.slug, broken.seed, as_expected, same, broken, fixed, why)
 
 
@@ -80,10 +80,10 @@ def _faults(outcome: Outcome) -> list[dict[str, Any]]:
     return comparable_log(Records(Path(outcome.run_dir)), outcome.scale) if outcome.run_dir else []
 
 
-def check_case(case: Metamorphic, outcome: Outcome) -> Case:
+def check_case(case: MetamorphicCase, outcome: Outcome) -> CaseResult:
     """Compare a run with the expectation of its metamorphic case."""
-    as_expected = outcome.verdict == case.expect and outcome.violations.count >= case.min_v
-    return Case(case.name, case.why, case.expect, case.min_v, as_expected, outcome)
+    as_expected = outcome.verdict == case.expect and outcome.violations.count >= case.min_violations
+    return CaseResult(case.name, case.why, case.expect, case.min_violations, as_expected, outcome)
 
 
 # ---- text and JSON output
@@ -96,7 +96,7 @@ def _violations(count: int) -> str:
 def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
     """Return each violated rule's display name and count, the most frequent first."""
     try:
-        spec = catalog.entry(outcome.slug).card
+        spec = catalog.find_entry(outcome.slug).spec
     except UsageError:  # the run may be of an incident that this version does not have
         spec = None
     by_count = sorted(outcome.violations.by_rule.items(), key=lambda counted: -counted[1])
@@ -108,10 +108,10 @@ def format_run(outcome: Outcome) -> str:
     variant = variant_name(outcome.variant)
     violations = _violations(outcome.violations.count)
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
-    lines += [f"  {_settings(outcome.toggles)}   seed {outcome.seed}"]
-    lines += [f"  manual actions: {', '.join(outcome.manual_actions())}"] if outcome.by_hand else []
+    lines += [f"  {_settings(outcome.settings)}   seed {outcome.seed}"]
+    lines += [f"  manual actions: {', '.join(outcome.format_manual_actions())}"] if outcome.manual_action_log else []
     lines += [f"  ! {problem}" for problem in outcome.problems()]
-    lines += [f"  ▲ {alert.name} fired at {alert.at_s:.1f} s: {alert.says}" for alert in outcome.alerts]
+    lines += [f"  ▲ {alert.name} fired at {alert.at_s:.1f} s: {alert.message}" for alert in outcome.alerts]
     lines += [f"  {count} × {rule}" for rule, count in violations_by_rule(outcome)]
     for evidence in outcome.violations.evidence[:_EVIDENCE_SHOWN]:
         lines.append(f"    {evidence.text}   [{', '.join(evidence.records)}]")
@@ -126,28 +126,28 @@ def format_run(outcome: Outcome) -> str:
 
 def format_pair(pair: Pair) -> str:
     """Format both runs of a pair, followed by one line that compares them."""
-    lines = [format_run(pair.broken), format_run(pair.canonical)]
-    verdicts = pair.broken.verdict, pair.canonical.verdict
+    lines = [format_run(pair.broken), format_run(pair.fixed)]
+    verdicts = pair.broken.verdict, pair.fixed.verdict
     if pair.why:
         lines.append(f"✗ {pair.why}")
     else:
         faults_note = ", under the same faults" if pair.same_faults else ""
-        lines.append(f"{_MARKS[pair.good]} broken {verdicts[0]}, fixed {verdicts[1]}{faults_note}")
+        lines.append(f"{_MARKS[pair.as_expected]} broken {verdicts[0]}, fixed {verdicts[1]}{faults_note}")
     return "\n".join(lines)
 
 
-def format_cases(cases: Iterable[Case]) -> str:
+def format_cases(cases: Iterable[CaseResult]) -> str:
     """Format the actual and expected verdict of each metamorphic case."""
     lines = []
     for case in cases:
-        expected = case.expect + (f" with at least {_violations(case.min_v)}" if case.min_v else "")
+        expected = case.expect + (f" with at least {_violations(case.min_violations)}" if case.min_violations else "")
         actual = f"{case.outcome.verdict}, {_violations(case.outcome.violations.count)}"
-        lines.append(f"{_MARKS[case.good]} {case.name}: {actual} (expected {expected})")
+        lines.append(f"{_MARKS[case.as_expected]} {case.name}: {actual} (expected {expected})")
         lines.append(f"    {case.why}")
     return "\n".join(lines)
 
 
-def format_incident_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> str:
+def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> str:
     """Format the incidents by family. `last` holds the latest verdicts by slug and variant."""
     lines: list[str] = []
     family = ""
@@ -158,8 +158,8 @@ def format_incident_list(entries: Iterable[Entry], last: Mapping[str, Mapping[st
             lines.append(family)
         lines.append(f"  {row.n:02} {row.slug:<26} {row.mechanism:<12} {_format_latest(entry, last.get(row.slug, {}))}")
         lines.append(f"     {entry.title}")
-        if entry.wrong:
-            lines.append(f"     ! {entry.wrong}")
+        if entry.error:
+            lines.append(f"     ! {entry.error}")
         lines += [
             f"     ! latest {variant_name(variant)} run: {latest.error}"
             for variant, latest in last.get(row.slug, {}).items()
@@ -168,9 +168,9 @@ def format_incident_list(entries: Iterable[Entry], last: Mapping[str, Mapping[st
     return "\n".join(lines)
 
 
-def _format_latest(entry: Entry, last: Mapping[str, LatestVerdict]) -> str:
-    if entry.card is None:
-        return "invalid spec" if entry.wrong else "not implemented"
+def _format_latest(entry: CatalogEntry, last: Mapping[str, LatestVerdict]) -> str:
+    if entry.spec is None:
+        return "invalid spec" if entry.error else "not implemented"
     return "  ".join(f"{variant_name(variant)} {_verdict_text(last.get(variant))}" for variant in _VARIANTS)
 
 
@@ -183,19 +183,19 @@ def _verdict_text(last: LatestVerdict | None) -> str:
 
 def format_report_row(row: ReportRow) -> str:
     """Describe an incident that has an original report but is not implemented."""
-    lines = [f"{row.n:02} {row.seed.issue}", f"   {row.family} · {row.mechanism} · not implemented (report only)", ""]
-    return "\n".join([*lines, *_format_report(row.seed)])
+    lines = [f"{row.n:02} {row.report.issue}", f"   {row.family} · {row.mechanism} · not implemented (report only)", ""]
+    return "\n".join([*lines, *_format_report(row.report)])
 
 
-def _report_lines(report: SeedRow) -> tuple[str, ...]:
+def _report_lines(report: OriginalReport) -> tuple[str, ...]:
     return tuple(f"{name.capitalize()}: {getattr(report, name)}" for name in ("situation", "task", "action", "result"))
 
 
-def _format_report(report: SeedRow) -> list[str]:
+def _format_report(report: OriginalReport) -> list[str]:
     lines = ["Original report", *map(_paragraph, _report_lines(report))]
     for title, points in (
         ("Failure patterns", report.patterns),
-        ("Recommended fix", report.canonical),
+        ("Recommended fix", report.fixes),
         ("Related reading", report.real_world),
     ):
         lines += [title, *(f"  - {point}" for point in points)]
@@ -206,24 +206,24 @@ def format_spec(spec: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
     info = spec.scenario
     lines = [f"{info.n:02} {info.title}", f"   {info.family} · {info.mechanism} · time limit {info.duration_s:g} s", ""]
-    lines += [_paragraph(info.summary), "", *_format_report(spec.seed)]
+    lines += [_paragraph(info.summary), "", *_format_report(spec.report)]
     lines += ["", "Settings (name, values, broken → fixed)"]
-    for setting in spec.toggle:
-        values = "|".join((*setting.values, *(f"({value})" for value in setting.refused)))
-        lines.append(f"  {setting.name:<20} {values:<28} {setting.broken} → {setting.canonical}")
-        lines.append(_paragraph(setting.help + (" (live: can be changed during a run)" if setting.hot else ""), 6))
-    for conflict in spec.conflict:
-        together = " with ".join(f"{name}={value}" for name, value in conflict.toggles.items())
+    for setting in spec.settings:
+        values = "|".join((*setting.values, *(f"({value})" for value in setting.unsupported)))
+        lines.append(f"  {setting.name:<20} {values:<28} {setting.broken} → {setting.fixed}")
+        lines.append(_paragraph(setting.help + (" (live: can be changed during a run)" if setting.is_live else ""), 6))
+    for conflict in spec.conflicts:
+        together = " with ".join(f"{name}={value}" for name, value in conflict.settings.items())
         lines.append(_paragraph(f"Cannot combine {together}: {conflict.why}"))
     lines += ["", "Faults"]
-    lines += map(_paragraph, _describe_faults(spec.fault))
-    lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observable)]
-    if spec.erratum:
+    lines += map(_paragraph, _describe_faults(spec.faults))
+    lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observables)]
+    if spec.errata:
         lines += ["", "Corrections to the report"]
-        lines += [_paragraph(f"- {text}") for text in spec.erratum]
+        lines += [_paragraph(f"- {text}") for text in spec.errata]
     lines.append("")
     for title, text in (
-        ("Key evidence", spec.drill.telltale),
+        ("Key evidence", spec.drill.key_evidence),
         ("Lesson", spec.drill.lesson),
         ("References", spec.drill.reference),
     ):
@@ -244,24 +244,24 @@ Sections = tuple[Section, ...]
 
 def report_row_sections(row: ReportRow) -> Sections:
     """Return the sections of an incident that only has its original report."""
-    return (*_report_sections(row.seed), Section("real_world", "RELATED READING", row.seed.real_world))
+    return (*_report_sections(row.report), Section("real_world", "RELATED READING", row.report.real_world))
 
 
 def spec_sections(spec: IncidentSpec) -> Sections:
     """Return the non-empty sections of an incident in reading order. Settings are drawn separately."""
     sections = (
         Section("summary", "SUMMARY", (spec.scenario.summary,)),
-        *_report_sections(spec.seed),
-        Section("faults", "FAULTS", _describe_faults(spec.fault)),
+        *_report_sections(spec.report),
+        Section("faults", "FAULTS", _describe_faults(spec.faults)),
         Section(
             "observable",
             "WHAT TO WATCH",
-            tuple(f"{observable.view}: {observable.what}" for observable in spec.observable),
+            tuple(f"{observable.view}: {observable.what}" for observable in spec.observables),
         ),
-        Section("erratum", "CORRECTIONS TO THE REPORT", spec.erratum),
-        Section("telltale", "KEY EVIDENCE", (spec.drill.telltale,)),
+        Section("erratum", "CORRECTIONS TO THE REPORT", spec.errata),
+        Section("telltale", "KEY EVIDENCE", (spec.drill.key_evidence,)),
         Section("lesson", "LESSON", (spec.drill.lesson,)),
-        Section("real_world", "RELATED READING", spec.seed.real_world),
+        Section("real_world", "RELATED READING", spec.report.real_world),
         Section("reference", "REFERENCES", (spec.drill.reference,)),
     )
     return tuple(
@@ -271,11 +271,11 @@ def spec_sections(spec: IncidentSpec) -> Sections:
     )
 
 
-def _report_sections(report: SeedRow) -> Sections:
+def _report_sections(report: OriginalReport) -> Sections:
     return (
         Section("report", "ORIGINAL REPORT", _report_lines(report)),
         Section("patterns", "FAILURE PATTERNS", report.patterns),
-        Section("canonical", "RECOMMENDED FIX", report.canonical),
+        Section("canonical", "RECOMMENDED FIX", report.fixes),
     )
 
 
@@ -330,7 +330,7 @@ def spec_to_json(spec: IncidentSpec) -> dict[str, Any]:
 
 
 def incident_list_to_json(
-    entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]
+    entries: Iterable[CatalogEntry], last: Mapping[str, Mapping[str, LatestVerdict]]
 ) -> list[dict[str, Any]]:
     """Build the JSON form of the incident list.
 
@@ -344,8 +344,8 @@ def incident_list_to_json(
             "family": entry.row.family,
             "mechanism": entry.row.mechanism,
             "title": entry.title,
-            "built": entry.card is not None,
-            "wrong": entry.wrong or None,
+            "built": entry.spec is not None,
+            "wrong": entry.error or None,
             "last": {
                 variant: latest.verdict if (latest := _last_of_variant(last, entry, variant)) else None
                 for variant in _VARIANTS
@@ -360,7 +360,7 @@ def incident_list_to_json(
 
 
 def _last_of_variant(
-    last: Mapping[str, Mapping[str, LatestVerdict]], entry: Entry, variant: str
+    last: Mapping[str, Mapping[str, LatestVerdict]], entry: CatalogEntry, variant: str
 ) -> LatestVerdict | None:
     return last.get(entry.row.slug, {}).get(variant)
 

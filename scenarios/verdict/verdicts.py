@@ -25,16 +25,16 @@ import msgspec
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
-from scenarios.catalog import Incident, load
+from scenarios.catalog import Incident, load_incident
 from scenarios.lines import write_atomically
-from scenarios.records import Judgement, Records, RecordsBroken
+from scenarios.records import OracleResult, Records, RecordsDamaged
 from scenarios.records.coverage_labels import by_key
 from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, Status, UnexpectedExit, Violations
 from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
 from scenarios.verdict.metrics import find_fired_alerts
 
-VERDICT = "verdict.json"
+VERDICT_FILE = "verdict.json"
 
 
 class VerdictFile(msgspec.Struct, frozen=True):
@@ -44,33 +44,33 @@ class VerdictFile(msgspec.Struct, frozen=True):
     files: dict[str, str]  # path below the run directory -> SHA-256
 
 
-def judge(
-    incident: Incident, run_dir: Path, duration_s: float, failed: str = "", exits: tuple[UnexpectedExit, ...] = ()
+def compute_verdict(
+    incident: Incident, run_dir: Path, duration_s: float, run_error: str = "", exits: tuple[UnexpectedExit, ...] = ()
 ) -> Outcome:
     """Compute the verdict for `run_dir`. The runner supplies its own error (`run_error`), if any, and the `exits`."""
     records = Records(run_dir)
     params = records.params()
-    judgement = Judgement((), {}, {})
-    why = failed
+    judgement = OracleResult((), {}, {})
+    why = run_error
     manual_actions = tuple[str, ...]()
     alerts = tuple[AlertFired, ...]()
     try:
-        manual_actions = records.by_hand()
-        for ledger in records.ledgers():
+        manual_actions = records.manual_action_log()
+        for ledger in records.ledger_names():
             records.ledger(ledger)
-        if not failed:  # a partial run proves nothing
+        if not run_error:  # a partial run proves nothing
             judgement = incident.oracle.judge(records, params)
-            alerts = find_fired_alerts(incident.card.drill.alert, records)
-    except RecordsBroken as damage:
+            alerts = find_fired_alerts(incident.spec.drill.alert_rules, records)
+    except RecordsDamaged as damage:
         why = why or str(damage)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
         why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"
-    coverage = by_key(params.slug, {**judgement.coverage, **judgement.cured, **judgement.finished})
-    status = _status(judgement, incident.card.verdict.max_violations, why)
+    coverage = by_key(params.slug, {**judgement.coverage, **judgement.fixed, **judgement.finished})
+    status = _status(judgement, incident.spec.verdict.max_violations, why)
     return Outcome(
         slug=params.slug,
         variant=params.variant,
-        toggles=params.toggles,
+        settings=params.settings,
         seed=params.seed,
         scale=params.scale,
         verdict=status,
@@ -79,14 +79,14 @@ def judge(
         metrics=judgement.metrics,
         duration_s=duration_s,
         run_dir=str(run_dir),
-        why=why,
-        by_hand=manual_actions,
+        error=why,
+        manual_action_log=manual_actions,
         unexpected_exits=exits,
         alerts=alerts,
     )
 
 
-def _status(judgement: Judgement, allowed: int, error: str) -> Status:
+def _status(judgement: OracleResult, allowed: int, error: str) -> Status:
     """Choose the verdict by the rules in the module docstring. `allowed` is the most violations that still pass."""
     if error:
         return "ERROR"
@@ -94,10 +94,10 @@ def _status(judgement: Judgement, allowed: int, error: str) -> Status:
         return "VACUOUS"
     if len(judgement.violations) > allowed:
         return "FAIL"
-    return "PASS" if all(judgement.cured.values()) and all(judgement.finished.values()) else "VACUOUS"
+    return "PASS" if all(judgement.fixed.values()) and all(judgement.finished.values()) else "VACUOUS"
 
 
-def _violations(judgement: Judgement) -> Violations:
+def _violations(judgement: OracleResult) -> Violations:
     by_rule = dict(Counter(evidence.rule for evidence in judgement.violations))
     return Violations(len(judgement.violations), by_rule, judgement.violations[:EVIDENCE_MAX])
 
@@ -105,14 +105,14 @@ def _violations(judgement: Judgement) -> Violations:
 def write_verdict(run_dir: Path, outcome: Outcome) -> None:
     """Write `verdict.json` atomically, with the hashes of the run's record files."""
     write_atomically(
-        run_dir / VERDICT,
+        run_dir / VERDICT_FILE,
         msgspec.json.format(msgspec.json.encode(VerdictFile(outcome, digests(run_dir))), indent=1) + b"\n",
     )
 
 
 def digests(run_dir: Path) -> dict[str, str]:
     """Return the SHA-256 of each record file, by relative path."""
-    files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT))
+    files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT_FILE))
     return {
         path.relative_to(run_dir).as_posix(): hashlib.sha256(read_file(path, RUN_FILE_BYTES_MAX)).hexdigest()
         for path in files
@@ -127,9 +127,9 @@ def read_verdict(run_dir: Path) -> VerdictFile:
 
 def _read_verdict_file(run_dir: Path) -> VerdictFile:
     try:
-        return read_json(run_dir / VERDICT, VerdictFile, RUN_FILE_BYTES_MAX)
+        return read_json(run_dir / VERDICT_FILE, VerdictFile, RUN_FILE_BYTES_MAX)
     except (FileNotFoundError, NotADirectoryError):
-        raise UsageError(f"{run_dir} is not the directory of a finished run: it has no {VERDICT}") from None
+        raise UsageError(f"{run_dir} is not the directory of a finished run: it has no {VERDICT_FILE}") from None
 
 
 def verify(run_dir: Path) -> Outcome:
@@ -155,7 +155,7 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         return Outcome(
             slug=original.slug,
             variant=original.variant,
-            toggles=original.toggles,
+            settings=original.settings,
             seed=original.seed,
             scale=original.scale,
             verdict="ERROR",
@@ -164,11 +164,13 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
             metrics={},
             duration_s=original.duration_s,
             run_dir=str(run_dir),
-            why=damaged or _first_broken_record(run_dir) or changed,
-            by_hand=original.by_hand,
+            error=damaged or _first_broken_record(run_dir) or changed,
+            manual_action_log=original.manual_action_log,
             unexpected_exits=original.unexpected_exits,
         )
-    recomputed = judge(load(original.slug), run_dir, original.duration_s, original.why, original.unexpected_exits)
+    recomputed = compute_verdict(
+        load_incident(original.slug), run_dir, original.duration_s, original.error, original.unexpected_exits
+    )
     if recomputed.verdict != "ERROR" and (recomputed.verdict, recomputed.violations.count) != (
         original.verdict,
         original.violations.count,
@@ -176,8 +178,8 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         stored, computed = (
             f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (original, recomputed)
         )
-        mismatch = f"the stored verdict in {VERDICT} is {stored}, but the recomputed verdict is {computed}"
-        return msgspec.structs.replace(recomputed, verdict="ERROR", why=mismatch)
+        mismatch = f"the stored verdict in {VERDICT_FILE} is {stored}, but the recomputed verdict is {computed}"
+        return msgspec.structs.replace(recomputed, verdict="ERROR", error=mismatch)
     return recomputed
 
 
@@ -186,9 +188,9 @@ def _first_broken_record(run_dir: Path) -> str:
     records = Records(run_dir)
     try:
         records.params()
-        for ledger in records.ledgers():
+        for ledger in records.ledger_names():
             records.ledger(ledger)
-    except RecordsBroken as damage:
+    except RecordsDamaged as damage:
         return str(damage)
     return ""
 
@@ -239,23 +241,23 @@ def last_runs(runs: Path, slug: str) -> dict[str, LatestVerdict]:
     return {variant: last for variant, last in found.items() if last is not None}
 
 
-def expected_s(runs: Path, slug: str, variant: str, scale: float) -> float:
+def estimate_duration_s(runs: Path, slug: str, variant: str, scale: float) -> float:
     """Estimate the duration of a variant's workload from its last run. Return 0 if there is none."""
     last = _latest_verdict(runs, slug, variant)
     if last is None or last.verdict == "ERROR":
         return 0.0
     try:
         records = Records(last.run_dir)
-        began_ns, ended_ns = records.worked_ns() or (0, 0)
+        began_ns, ended_ns = records.workload_span_ns() or (0, 0)
         return (ended_ns - began_ns) / 1e9 / records.params().scale * scale
-    except RecordsBroken:
+    except RecordsDamaged:
         return 0.0
 
 
 def last_good_pair(runs: Path, slug: str) -> tuple[Path, Path] | None:
     """Return the newest (broken, fixed) runs that share a seed and time scale and have the expected verdicts."""
     passed: dict[tuple[int, float], Path] = {}
-    at_least = load(slug).card.verdict.at_least
+    at_least = load_incident(slug).spec.verdict.min_violations
     for run_dir in sorted(runs.glob(f"*-{slug}-canonical")):
         if (outcome := _read_outcome(run_dir)) is not None and outcome.verdict == "PASS":
             passed[outcome.seed, outcome.scale] = run_dir
@@ -298,7 +300,7 @@ def _read_outcome(run_dir: Path) -> Outcome | None:
 def _latest_verdict(runs: Path, slug: str, variant: str) -> LatestVerdict | None:
     newest: LatestVerdict | None = None
     for run_dir in sorted(runs.glob(f"*-{slug}-{variant}"), reverse=True):
-        if not (run_dir / VERDICT).is_file():
+        if not (run_dir / VERDICT_FILE).is_file():
             continue
         verdict, why = _verdict_and_reason(run_dir)
         if verdict != "ERROR":
@@ -313,4 +315,4 @@ def _verdict_and_reason(run_dir: Path) -> tuple[str, str]:
         outcome = read_verdict(run_dir).outcome
     except UsageError as error:
         return "ERROR", str(error)
-    return outcome.verdict, outcome.why
+    return outcome.verdict, outcome.error

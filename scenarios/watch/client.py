@@ -138,5 +138,5 @@ def _accepted_or_raise(body: bytes) -> Accepted:
     match REPLIES.decode_body(body):
         case Accepted() as accepted:
             return accepted
-        case Refused(why=why, usage=usage):
+        case Refused(why=why, is_usage_error=usage):
             raise UsageError(why) if usage else EnvironmentFailed(why)

@@ -10,23 +10,23 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from scenarios.card.demo import Caption, Demo, LargeNumber, counter_comparison
-from scenarios.card.view import evaluate_test, format_value, read_source
+from scenarios.card.demo import Caption, DemoSpec, HeadlineNumber, counter_comparison
+from scenarios.card.view import evaluate_test, format_value, parse_source
 from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
 
-READ_S = 3.0  # minimum display time of a caption
+CAPTION_MIN_S = 3.0  # minimum display time of a caption
 _NUMBER = re.compile(r"\d+")
 
 
-def headline_number(run: RunView, number: LargeNumber) -> int | None:
+def headline_number(run: RunView, number: HeadlineNumber) -> int | None:
     """Return the headline number, or None if the run was recorded with a spec that lacks its counter or column."""
     found = _counter_total(run, number) if number.counter else _column_total(run, number)
-    scale = run.opened.scale if run.opened is not None and number.seconds else 1.0
+    scale = run.description.scale if run.description is not None and number.seconds else 1.0
     return None if found is None else int(found / scale)
 
 
-def _counter_total(run: RunView, number: LargeNumber) -> int | None:
+def _counter_total(run: RunView, number: HeadlineNumber) -> int | None:
     titles = [counter.title for counter in run.view.counter]
     if number.counter not in titles:
         return None
@@ -34,7 +34,7 @@ def _counter_total(run: RunView, number: LargeNumber) -> int | None:
     return int(found[0]) if found is not None else 0  # a stage whose value is not a number
 
 
-def _column_total(run: RunView, number: LargeNumber) -> int | None:
+def _column_total(run: RunView, number: HeadlineNumber) -> int | None:
     titles = [column.title for column in run.view.column]
     if number.column not in titles:
         return None
@@ -45,29 +45,29 @@ def _column_total(run: RunView, number: LargeNumber) -> int | None:
     return len({format_value(value) for value in values}) if number.show == "distinct" else sum(map(int, values))
 
 
-def current_caption(run: RunView, demo: Demo, rule: str) -> str:
+def current_caption(run: RunView, demo: DemoSpec, rule: str) -> str:
     """Return the current caption, or "" before the first. Its `{bad}` is the number of violations of `rule`."""
     caption = _select_caption(run, demo)
     if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(rule, 0) if run.outcome is not None else 0
     number = headline_number(run, demo.counter) or 0
-    return caption.says.format(number=_number_with_spaces(number), bad=_number_with_spaces(bad))
+    return caption.text.format(number=_number_with_spaces(number), bad=_number_with_spaces(bad))
 
 
-def _select_caption(run: RunView, demo: Demo) -> Caption | None:
+def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
     """Select the caption to show. A caption can be replaced only by one that comes later in the spec."""
     number = headline_number(run, demo.counter) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
-    for index, caption in enumerate(demo.say):
+    for index, caption in enumerate(demo.captions):
         at_ns = _trigger_time_ns(run, caption.on, number)
         if at_ns is not None:
-            previous_ns = due[-1][0] if due else run.went_ns
+            previous_ns = due[-1][0] if due else run.workload_start_ns
             due.append((at_ns or previous_ns, index))
-    if not due or run.over:
-        return demo.say[due[-1][1]] if due else None
+    if not due or run.is_over:
+        return demo.captions[due[-1][1]] if due else None
     # A run recorded at a smaller scale is replayed at the demo's pace, so reading takes less of the run's own time.
-    time_ratio = min(1.0, run.opened.scale / demo.scale) if run.opened is not None else 1.0
+    time_ratio = min(1.0, run.description.scale / demo.scale) if run.description is not None else 1.0
     shown = -1
     until_ns = 0
     for at_ns, index in sorted(due):
@@ -75,14 +75,14 @@ def _select_caption(run: RunView, demo: Demo) -> Caption | None:
             if shown >= 0 and until_ns > run.now_ns:
                 break
             shown = index
-            until_ns = max(at_ns, until_ns) + round(READ_S * time_ratio * 1e9)
-    return demo.say[shown]
+            until_ns = max(at_ns, until_ns) + round(CAPTION_MIN_S * time_ratio * 1e9)
+    return demo.captions[shown]
 
 
-def due_captions(run: RunView, demo: Demo) -> tuple[Caption, ...]:
+def due_captions(run: RunView, demo: DemoSpec) -> tuple[Caption, ...]:
     """Return all captions whose trigger has occurred, in the order of the spec."""
     number = headline_number(run, demo.counter) or 0
-    return tuple(caption for caption in demo.say if _trigger_time_ns(run, caption.on, number) is not None)
+    return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption.on, number) is not None)
 
 
 def _number_with_spaces(number: int) -> str:
@@ -93,12 +93,12 @@ def _number_with_spaces(number: int) -> str:
 def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
     """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not."""
     if test := counter_comparison(trigger):
-        return 0 if run.went_ns and evaluate_test(test, number) else None
+        return 0 if run.workload_start_ns and evaluate_test(test, number) else None
     kind, _, argument = trigger.partition(":")
     trigger_times: dict[str, Callable[[], Iterable[int]]] = {
-        "begin": lambda: [run.went_ns] if run.went_ns else [],
-        "window": lambda: run.opens,
-        "fault": lambda: [fault.landed_ns for fault in run.faults if fault.do == argument],
+        "begin": lambda: [run.workload_start_ns] if run.workload_start_ns else [],
+        "window": lambda: run.window_opens_ns,
+        "fault": lambda: [fault.started_ns for fault in run.faults if fault.do == argument],
         "after": lambda: [fault.ended_ns for fault in run.faults if fault.do == argument and fault.ended_ns],
         "verdict": lambda: [run.now_ns] if run.outcome is not None and run.outcome.verdict == argument else [],
     }
@@ -106,8 +106,8 @@ def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
 
 
 def _times_of_records(run: RunView, trigger: str) -> Iterable[int]:
-    source = read_source(trigger)
-    for key, at_ns in run.firsts.items():
+    source = parse_source(trigger)
+    for key, at_ns in run.first_record_ns.items():
         file, _, kind = key.partition(":")
-        if source.is_of(file) and source.kind == kind:
+        if source.matches_file(file) and source.kind == kind:
             yield at_ns

@@ -8,10 +8,10 @@ from typing import Any
 from msgspec.structs import replace
 
 from scenarios.card.model import IncidentSpec, condition_holds, spec_for_settings
-from scenarios.records import Params, Records
+from scenarios.records import Records, RunParams
 from scenarios.records.retention import in_use
-from scenarios.verdict.verdicts import VERDICT, read_verdict
-from scenarios.watch.fold import time_of
+from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
+from scenarios.watch.fold import record_time_ns
 from scenarios.watch.messages import (
     LINES_MAX,
     Clock,
@@ -26,37 +26,37 @@ from scenarios.watch.tail import Tail
 
 
 def describe_run(
-    spec: IncidentSpec, params: Params, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()
+    spec: IncidentSpec, params: RunParams, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()
 ) -> RunDescription:
     """Build the message that describes a run. The items of `workload` name the table rows known in advance."""
     return RunDescription(
         slug=spec.slug,
         variant=params.variant,
-        toggles=params.toggles,
+        settings=params.settings,
         seed=params.seed,
         scale=params.scale,
         run_dir=str(run_dir),
         duration_s=spec.scenario.duration_s * params.scale,
         processes=tuple(
             ProcessDescription(proc.name, proc.module, proc.client, bool(proc.start_on), proc.editor)
-            for proc in spec.proc
+            for proc in spec.processes
         ),
-        plan=tuple(
+        planned_faults=tuple(
             PlannedFault(
                 fault.do,
                 fault.target,
                 fault.on or f"at {fault.at_ms} ms",
                 fault.why,
-                condition_holds(fault.when, params.toggles),
+                condition_holds(fault.when, params.settings),
             )
-            for fault in spec.fault
+            for fault in spec.faults
         ),
-        hot={setting.name: setting.values for setting in spec.toggle if setting.hot},
+        live_settings={setting.name: setting.values for setting in spec.settings if setting.is_live},
         view=spec.view,
         window=spec.window,
         rows=_rows(spec, workload),
         failpoints=failpoints,
-        fills_time=spec.scenario.usual_s[params.variant == "canonical"] >= spec.scenario.duration_s,
+        uses_full_duration=spec.scenario.typical_durations_s[params.variant == "canonical"] >= spec.scenario.duration_s,
     )
 
 
@@ -77,16 +77,18 @@ def _read_messages(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
     records = Records(run_dir)
     params = records.params()
     updates: list[RunUpdate] = [
-        describe_run(spec_for_settings(spec, params.toggles), params, run_dir, records.truth().get("workload"))
+        describe_run(
+            spec_for_settings(spec, params.settings), params, run_dir, records.generated_input().get("workload")
+        )
     ]
     tail = Tail(run_dir)
     while more := tail.read_new():
         updates += more
     newest = max(
-        (time_of(line) for batch in updates if isinstance(batch, RecordLines) for line in batch.lines), default=0
+        (record_time_ns(line) for batch in updates if isinstance(batch, RecordLines) for line in batch.lines), default=0
     )
     updates.append(Clock(newest, 0))
-    if (run_dir / VERDICT).is_file():
+    if (run_dir / VERDICT_FILE).is_file():
         outcome = replace(read_verdict(run_dir).outcome, run_dir=str(run_dir))  # the directory may have been moved
         updates.append(RunFinished(outcome))
     return updates

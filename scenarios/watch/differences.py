@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from scenarios.card.view import Column, evaluate_test, format_value, read_measure
+from scenarios.card.view import Column, evaluate_test, format_value, parse_show
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20
@@ -35,7 +35,7 @@ class Change(msgspec.Struct, frozen=True):
     """One value in the broken run and in the fixed run."""
 
     broken: Value
-    canonical: Value
+    fixed: Value = msgspec.field(name="canonical")
 
 
 class Row(msgspec.Struct, frozen=True):
@@ -53,7 +53,7 @@ class Texts(msgspec.Struct, frozen=True):
 
     typed: dict[str, str]
     broken: dict[str, str]
-    canonical: dict[str, str]
+    fixed: dict[str, str] = msgspec.field(name="canonical")
 
 
 class Differences(msgspec.Struct, frozen=True):
@@ -72,13 +72,13 @@ class Differences(msgspec.Struct, frozen=True):
     title: str
     columns: tuple[str, ...]
     rows: tuple[Row, ...]
-    of: int
+    total_rows: int = msgspec.field(name="of")
     totals: dict[str, Change]
     settings: dict[str, tuple[str, str]]
     rules: dict[str, Change] = {}
-    cure: tuple[str, ...] = ()
+    sufficient_settings: tuple[str, ...] = msgspec.field(default=(), name="cure")
     texts: Texts | None = None
-    rule_words: dict[str, str] = {}
+    rule_names: dict[str, str] = msgspec.field(default_factory=dict, name="rule_words")
 
 
 def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = ()) -> Differences:
@@ -100,9 +100,9 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
     rows = sorted(bad_rows or similar.values(), key=lambda row: _severity_key(row.changes))
     rows = rows if len(rows) <= ROWS_MAX else _merge_into_ranges(rows)
     settings = {
-        name: (value, fixed.toggles.get(name, ""))
-        for name, value in broken.toggles.items()
-        if value != fixed.toggles.get(name)
+        name: (value, fixed.settings.get(name, ""))
+        for name, value in broken.settings.items()
+        if value != fixed.settings.get(name)
     }
     return Differences(
         broken.view.title,
@@ -123,7 +123,7 @@ def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal
     if fixed.outcome is None or fixed.outcome.verdict != "PASS":
         return ()
     parts = [assignment.partition("=") for assignment in minimal_fix]
-    if parts and all(fixed.toggles.get(name) == value for name, _, value in parts):
+    if parts and all(fixed.settings.get(name) == value for name, _, value in parts):
         return tuple(name for name, _, _ in parts)
     return tuple(settings) if len(settings) == 1 else ()
 
@@ -167,7 +167,7 @@ def _neutral_if_passed(runs: tuple[RunView, RunView], broken: Value, fixed: Valu
 
 def _similarity_key(change: Change) -> tuple[object, ...]:
     """Return a key that is equal for similar changes: the same numbers, or any words of the same rank."""
-    values = change.broken, change.canonical
+    values = change.broken, change.fixed
     return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in values)
 
 
@@ -175,13 +175,13 @@ def _merge_into_ranges(rows: Sequence[Row]) -> list[Row]:
     """Merge rows that differ only in their numbers, and show the numbers as ranges."""
     similar: dict[tuple[object, ...], list[Row]] = {}
     for row in rows:
-        values = (side for change in row.changes for side in (change.broken, change.canonical))
+        values = (side for change in row.changes for side in (change.broken, change.fixed))
         similar.setdefault(tuple((side.rank, side.text.isdecimal() or side.text) for side in values), []).append(row)
     return [
         Row(
             tuple(name for row in group for name in row.names),
             tuple(
-                Change(_range([change.broken for change in changes]), _range([change.canonical for change in changes]))
+                Change(_range([change.broken for change in changes]), _range([change.fixed for change in changes]))
                 for changes in zip(*(row.changes for row in group), strict=True)
             ),
         )
@@ -226,9 +226,7 @@ def _totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
         if broken_cell.value != fixed_cell.value
         and not (column.stage and _is_incidental(column, broken_cell, fixed_cell))
     }
-    return totals | dict(
-        sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].canonical.rank)
-    )
+    return totals | dict(sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].fixed.rank))
 
 
 def _is_incidental(column: Column, broken: Cell, fixed: Cell) -> bool:
@@ -243,7 +241,7 @@ def _texts(runs: tuple[RunView, RunView]) -> Texts | None:
         return None
     columns = runs[0].view.column
     shown = next(i for i, column in enumerate(columns) if column.title == runs[0].view.texts)
-    typed = next((i for i, column in enumerate(columns) if read_measure(column)[0] == "words"), -1)
+    typed = next((i for i, column in enumerate(columns) if parse_show(column)[0] == "words"), -1)
     broken, fixed = (_text_by_row(run, shown) for run in runs)
     typed_broken, typed_fixed = (_text_by_row(run, typed) for run in runs)
     found = Texts({name: text for name, text in typed_broken.items() if typed_fixed.get(name) == text}, broken, fixed)
@@ -287,7 +285,7 @@ def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[tuple[str, in
 
 def rank_of(column: Column, value: object) -> int:
     """Return -1 if the incident spec calls the value bad, 1 if good, else 0. In an `each` column, one bad item wins."""
-    values = format_value(value) if read_measure(column)[0] == "each" and value is not None else (value,)
+    values = format_value(value) if parse_show(column)[0] == "each" and value is not None else (value,)
     if any(value is not None and evaluate_test(column.bad, value) for value in values):
         return -1
     return int(any(value is not None and evaluate_test(column.good, value) for value in values))

@@ -15,17 +15,17 @@ from msgspec.structs import replace
 
 from scenarios.card.links import PROXY_STARTED_EVENT
 from scenarios.card.view import (
-    KINDS,
+    KIND_FIELD_BY_FOLDER,
     Column,
-    Stage,
+    ColumnStage,
     column_part_for,
     concerns_file,
     field,
     format_value,
     kind_of,
     meets_conditions,
-    read_measure,
-    read_source,
+    parse_show,
+    parse_source,
     retracts_value,
     stage_text,
     stage_value,
@@ -38,7 +38,7 @@ _INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "en
 _ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})
 
 
-def fold_all(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.RunView:
+def apply_updates(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.RunView:
     """Return the view after applying the messages in order."""
     for update in updates:
         match update:
@@ -48,10 +48,13 @@ def fold_all(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.Ru
                 run = _apply_lines(run, update)
             case Clock():
                 run = replace(
-                    run, now_ns=max(run.now_ns, update.mono_ns), behind=update.behind, stood_ns=update.stood_ns
+                    run,
+                    now_ns=max(run.now_ns, update.mono_ns),
+                    unsent_bytes=update.unsent_bytes,
+                    frozen_ns=update.frozen_ns,
                 )
             case CommandResponse(request=request, ok=ok, text=text):
-                run = replace(run, answer=run_view.Answer(request, ok, text))
+                run = replace(run, last_response=run_view.CommandResult(request, ok, text))
             case RunFinished(outcome=outcome):
                 run = replace(run, outcome=outcome)
     return run
@@ -59,15 +62,15 @@ def fold_all(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.Ru
 
 def _apply_description(run: run_view.RunView, description: RunDescription) -> run_view.RunView:
     empty = tuple(
-        run_view.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0)
+        run_view.Cell(None if counter.stage or parse_show(counter)[0] == "newest" else 0, 0)
         for counter in description.view.counter
     )
-    processes = {member.name: run_view.ProcessSeen(member.name) for member in description.processes}
+    processes = {member.name: run_view.ObservedProcess(member.name) for member in description.processes}
     rows: dict[str, dict[int, run_view.Cell]] = {row: {} for row in description.rows[: run_view.ROWS_MAX]}
     return replace(
         run,
-        opened=description,
-        toggles=description.toggles,
+        description=description,
+        settings=description.settings,
         processes=processes,
         rows=rows,
         counters=empty,
@@ -83,7 +86,7 @@ def _apply_lines(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
             return _apply_each_line(run, batch, _apply_process_event)
         case "faults.jsonl":
             return _apply_each_line(run, batch, _apply_fault)
-    return _apply_records(run, batch) if batch.file.partition("/")[0] in KINDS else run
+    return _apply_records(run, batch) if batch.file.partition("/")[0] in KIND_FIELD_BY_FOLDER else run
 
 
 def _apply_each_line(
@@ -102,11 +105,11 @@ def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunVie
     """Apply a line of `phases.jsonl`. A manual run logs "stands" for a question and "goes on" for its answer."""
     phase = str(line.get("phase", ""))
     if phase == "stands":
-        return replace(run, asks=tuple(msgspec.convert(line["asks"], tuple[run_view.AskedFault, ...])))
+        return replace(run, pending_faults=tuple(msgspec.convert(line["asks"], tuple[run_view.PendingFault, ...])))
     if phase == "goes on":
-        return replace(run, asks=(), answers=(*run.answers, str(line.get("answer", ""))))
+        return replace(run, pending_faults=(), answers=(*run.answers, str(line.get("answer", ""))))
     if phase == "running":
-        return replace(run, phase=phase, went_ns=line["mono_ns"])
+        return replace(run, phase=phase, workload_start_ns=line["mono_ns"])
     if phase == "ending":
         return replace(run, phase=phase, ended_ns=line["mono_ns"])
     return replace(run, phase=phase)
@@ -117,11 +120,13 @@ def _apply_process_event(run: run_view.RunView, line: dict[str, Any]) -> run_vie
     state = _STATES.get(str(line.get("event", "")))
     if state is None:
         return run
-    before = run.processes.get(name, run_view.ProcessSeen(name))
+    before = run.processes.get(name, run_view.ObservedProcess(name))
     spans = (*before.spans, run_view.Span(line["mono_ns"], state))[-run_view.SPANS_MAX :]
-    after = replace(before, state=state, pid=line.get("pid", before.pid), status=line.get("status", 0), spans=spans)
+    after = replace(
+        before, state=state, pid=line.get("pid", before.pid), exit_status=line.get("status", 0), spans=spans
+    )
     if line["event"] == "started":
-        after = replace(after, lives=before.lives + 1)
+        after = replace(after, start_count=before.start_count + 1)
     return replace(run, processes={**run.processes, name: after})
 
 
@@ -146,21 +151,21 @@ def _apply_fault(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunVie
         )
     if do == "set" and "=" in target:
         setting, _, value = target.partition("=")
-        run = replace(run, toggles={**run.toggles, setting: value})
+        run = replace(run, settings={**run.settings, setting: value})
     affected = tuple(map(str, line["who"])) if isinstance(line.get("who"), list) else ()
     ms = line.get("ms")
     instant = do in _INSTANT_FAULTS or (do == "reset" and ms is None)
-    seen = run_view.FaultSeen(
-        step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, who=affected
+    seen = run_view.ObservedFault(
+        step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, affected=affected
     )
     return replace(run, faults=(*run.faults, seen)[-run_view.FAULTS_MAX :])
 
 
 def _change_last_fault(
-    faults: tuple[run_view.FaultSeen, ...],
+    faults: tuple[run_view.ObservedFault, ...],
     identity: tuple[int, str, str],
-    change: Callable[[run_view.FaultSeen], run_view.FaultSeen],
-) -> tuple[run_view.FaultSeen, ...]:
+    change: Callable[[run_view.ObservedFault], run_view.ObservedFault],
+) -> tuple[run_view.ObservedFault, ...]:
     """Apply `change` to the newest active fault that matches `identity`: (step, action, target)."""
     active = [
         i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == identity and not fault.ended_ns
@@ -181,17 +186,17 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
     counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, batch.file)]
     rows = dict(run.rows)
     counter_cells = list(run.counters)
-    omitted_rows = run.rows_left_out
-    counts = dict(run.counts)
-    first_record_ns = dict(run.firsts)
-    timeline_slots = dict(run.beats)
-    previous_values = dict(run.before)
+    omitted_rows = run.omitted_rows
+    counts = dict(run.record_counts)
+    first_record_ns = dict(run.first_record_ns)
+    timeline_slots = dict(run.timeline_slots)
+    previous_values = dict(run.previous_values)
     now_ns = run.now_ns
-    open_requests = dict(run.asked.get(batch.file, {}))
+    open_requests = dict(run.open_requests.get(batch.file, {}))
     touched: set[str] = set()
     for line in batch.lines:
         kind = kind_of(batch.file, line)
-        at_ns = time_of(line)
+        at_ns = record_time_ns(line)
         key = f"{batch.file}:{kind}"
         now_ns = max(now_ns, at_ns)
         counts[key] = counts.get(key, 0) + 1
@@ -220,18 +225,20 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
                 rows[name][i] = _cell_after_record(part, kind, rows[name].get(i), line, at_ns)
                 is_on_timeline |= _is_timeline_event(part, f"{key}.{i}", name, line, previous_values)
         if is_on_timeline:
-            timeline_slots[key] = _with_slot(timeline_slots.get(key, ()), at_ns // run_view.BEAT_NS)
+            timeline_slots[key] = _with_slot(timeline_slots.get(key, ()), at_ns // run_view.TIMELINE_SLOT_NS)
     run = replace(
         run,
         rows=rows,
-        rows_left_out=omitted_rows,
+        omitted_rows=omitted_rows,
         counters=tuple(counter_cells),
-        counts=counts,
-        firsts=first_record_ns,
-        beats=timeline_slots,
-        before=previous_values,
+        record_counts=counts,
+        first_record_ns=first_record_ns,
+        timeline_slots=timeline_slots,
+        previous_values=previous_values,
         now_ns=now_ns,
-        asked={**run.asked, batch.file: open_requests} if open_requests or batch.file in run.asked else run.asked,
+        open_requests={**run.open_requests, batch.file: open_requests}
+        if open_requests or batch.file in run.open_requests
+        else run.open_requests,
     )
     run = _with_curves(run, batch) if view.curve else run
     return _with_window(_with_trace_events(run, batch) if batch.file.startswith("trace/") else run, batch)
@@ -240,8 +247,8 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
 def _with_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     curves = list(run.curves)
     for i, curve in enumerate(run.view.curve):
-        source = read_source(curve.of)
-        if source.is_of(batch.file):
+        source = parse_source(curve.of)
+        if source.matches_file(batch.file):
             lines = [
                 line
                 for line in batch.lines
@@ -257,7 +264,9 @@ def _with_values(
     before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]], name: str
 ) -> tuple[run_view.Cell, ...]:
     found = [
-        run_view.Cell(value, time_of(line)) for line in lines if isinstance(value := field(line, name), int | float)
+        run_view.Cell(value, record_time_ns(line))
+        for line in lines
+        if isinstance(value := field(line, name), int | float)
     ]
     return tuple(sorted((*before, *found), key=lambda cell: cell.at_ns)[-run_view.CURVE_MAX :])
 
@@ -265,7 +274,7 @@ def _with_values(
 def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
     """Count the records per timeline slot. Beyond the limit, merge the oldest points so that the total is preserved."""
     counts = Counter({cell.at_ns: cell.value for cell in before})
-    counts.update(time_of(line) // run_view.BEAT_NS * run_view.BEAT_NS for line in lines)
+    counts.update(record_time_ns(line) // run_view.TIMELINE_SLOT_NS * run_view.TIMELINE_SLOT_NS for line in lines)
     slots = sorted(counts)
     early = slots[: -run_view.CURVE_MAX]
     counts.update({slots[len(early)]: sum(counts[slot] for slot in early)} if early else {})
@@ -285,7 +294,7 @@ def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: s
     return open_requests.pop(index, None)
 
 
-def time_of(line: dict[str, Any]) -> int:
+def record_time_ns(line: dict[str, Any]) -> int:
     """Return a record's timestamp: `mono_ns` in ledgers and traces, `time` in histories. Both use the same clock."""
     at_ns = line.get("mono_ns", line.get("time", 0))
     return at_ns if isinstance(at_ns, int) else 0
@@ -298,14 +307,14 @@ def _with_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
     index = bisect_left(slots, slot)
     if index < len(slots) and slots[index] == slot:
         return slots
-    return (*slots[:index], slot, *slots[index:])[-run_view.BEATS_MAX :]
+    return (*slots[:index], slot, *slots[index:])[-run_view.TIMELINE_SLOTS_MAX :]
 
 
 def _cell_after_record(
-    part: Column | Stage, kind: str, before: run_view.Cell | None, line: dict[str, Any], at_ns: int
+    part: Column | ColumnStage, kind: str, before: run_view.Cell | None, line: dict[str, Any], at_ns: int
 ) -> run_view.Cell:
     """Return the cell after applying one record. `before` is None for a new cell."""
-    if isinstance(part, Stage):
+    if isinstance(part, ColumnStage):
         if before is not None and at_ns < before.at_ns:
             return before
         return run_view.Cell(stage_text(part, line), at_ns, code=stage_value(part, line))
@@ -315,12 +324,12 @@ def _cell_after_record(
 
 
 def _is_timeline_event(
-    part: Column | Stage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
+    part: Column | ColumnStage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
 ) -> bool:
     """Return whether the timeline marks this record: it is counted, or changes a value. Update `previous_values`."""
-    if isinstance(part, Column) and read_measure(part)[0] != "newest":
+    if isinstance(part, Column) and parse_show(part)[0] != "newest":
         return True
-    value = stage_text(part, line) if isinstance(part, Stage) else field(line, read_measure(part)[1])
+    value = stage_text(part, line) if isinstance(part, ColumnStage) else field(line, parse_show(part)[1])
     if isinstance(value, int | float | dict):
         return False  # a gauge, which is reported repeatedly
     current = row, format_value(value)
@@ -331,14 +340,14 @@ def _is_timeline_event(
 
 def _aggregate_cell(column: Column, before: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
     """Apply the column's `show` function to one more record."""
-    function, name = read_measure(column)
+    function, name = parse_show(column)
     newest_ns = max(at_ns, before.at_ns if before is not None else 0)
     old = before.value if before is not None else None
     if function == "count":
         return run_view.Cell((old or 0) + 1, newest_ns)
     if function == "repeats":
         values = format_value([field(line, field_name) for field_name in name.split()])
-        known = before.known if before is not None else frozenset()
+        known = before.seen_values if before is not None else frozenset()
         return run_view.Cell((old or 0) + (values in known), newest_ns, known | {values})
     value = field(line, name)
     if function == "sum":
@@ -352,7 +361,7 @@ def _aggregate_cell(column: Column, before: run_view.Cell | None, line: dict[str
 
 def _cleared_cell(column: Column, before: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
     """Clear the cell if it holds the value that the record retracts. Keep any other value."""
-    if before is None or before.value == field(line, read_measure(column)[1]):
+    if before is None or before.value == field(line, parse_show(column)[1]):
         return run_view.Cell(None, at_ns)
     return before
 
@@ -361,15 +370,17 @@ def _with_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.Ru
     """Add a batch of trace lines to the most recent trace events."""
     name = batch.file.partition("/")[2].removesuffix(".jsonl")
     marks = [
-        run_view.Mark(time_of(line), name, str(line["event"]), _format_fields(line))
+        run_view.TraceEvent(record_time_ns(line), name, str(line["event"]), _format_fields(line))
         for line in batch.lines
         if "event" in line
     ]
     if not marks:
         return run
     run = _with_proxy_ends(run, name, batch)
-    newest = sorted((*run.marks, *marks), key=lambda mark: (mark.at_ns, mark.process))[-run_view.MARKS_MAX :]
-    return replace(run, marks=tuple(newest))
+    newest = sorted((*run.trace_events, *marks), key=lambda mark: (mark.at_ns, mark.process))[
+        -run_view.TRACE_EVENTS_MAX :
+    ]
+    return replace(run, trace_events=tuple(newest))
 
 
 def _with_proxy_ends(run: run_view.RunView, name: str, batch: RecordLines) -> run_view.RunView:
@@ -385,7 +396,7 @@ def _with_proxy_ends(run: run_view.RunView, name: str, batch: RecordLines) -> ru
         run,
         processes={
             **run.processes,
-            name: replace(run.processes.get(name, run_view.ProcessSeen(name)), between=ends[-1]),
+            name: replace(run.processes.get(name, run_view.ObservedProcess(name)), link_ends=ends[-1]),
         },
     )
 
@@ -401,15 +412,21 @@ def _format_fields(line: dict[str, Any]) -> str:
 
 def _with_window(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     """Add the times at which the batch's records open or close the vulnerable window."""
-    window = run.opened.window if run.opened is not None else None
+    window = run.description.window if run.description is not None else None
     if window is None:
         return run
 
     def with_new_times(known_ns: tuple[int, ...], source_text: str) -> tuple[int, ...]:
-        source = read_source(source_text)
-        if source.is_of(batch.file) and (source.name or batch.file.partition("/")[2] == f"{window.process}.jsonl"):
-            times = [time_of(line) for line in batch.lines if kind_of(batch.file, line) == source.kind]
-            return tuple(sorted((*known_ns, *times))[: run_view.MARKS_MAX])
+        source = parse_source(source_text)
+        if source.matches_file(batch.file) and (
+            source.name or batch.file.partition("/")[2] == f"{window.process}.jsonl"
+        ):
+            times = [record_time_ns(line) for line in batch.lines if kind_of(batch.file, line) == source.kind]
+            return tuple(sorted((*known_ns, *times))[: run_view.TRACE_EVENTS_MAX])
         return known_ns
 
-    return replace(run, opens=with_new_times(run.opens, window.opens), closes=with_new_times(run.closes, window.closes))
+    return replace(
+        run,
+        window_opens_ns=with_new_times(run.window_opens_ns, window.opens),
+        window_closes_ns=with_new_times(run.window_closes_ns, window.closes),
+    )

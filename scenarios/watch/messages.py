@@ -37,7 +37,7 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
     name: str
     app: str
     client: bool
-    late: bool
+    starts_on_event: bool
     editor: bool = False
 
 
@@ -48,7 +48,7 @@ class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
     target: str
     on: str
     why: str
-    strikes: bool = True
+    is_enabled: bool = True
 
 
 class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
@@ -65,19 +65,19 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
 
     slug: str
     variant: str
-    toggles: dict[str, str]
+    settings: dict[str, str]
     seed: int
     scale: float
     run_dir: str
     duration_s: float
     processes: tuple[ProcessDescription, ...]
-    plan: tuple[PlannedFault, ...]
-    hot: dict[str, tuple[str, ...]]
+    planned_faults: tuple[PlannedFault, ...]
+    live_settings: dict[str, tuple[str, ...]]
     view: View
     window: Window | None
     rows: tuple[str, ...]
     failpoints: tuple[str, ...] = ()
-    fills_time: bool = False
+    uses_full_duration: bool = False
 
 
 class RecordLines(msgspec.Struct, frozen=True, array_like=True, tag="told"):
@@ -97,8 +97,8 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
     """
 
     mono_ns: int
-    behind: int
-    stood_ns: int = 0
+    unsent_bytes: int
+    frozen_ns: int = 0
 
 
 class CommandResponse(msgspec.Struct, frozen=True, array_like=True, tag="answered"):

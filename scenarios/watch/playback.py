@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from scenarios.watch.fold import fold_all, time_of
+from scenarios.watch.fold import apply_updates, record_time_ns
 from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.run_view import RunView
 
@@ -31,9 +31,9 @@ class Playback:
 
     def __init__(self, updates: Iterable[RunUpdate]) -> None:
         updates = tuple(updates)
-        final_view = fold_all(RunView(), updates)
-        self.went_ns = final_view.went_ns
-        self.scale = final_view.opened.scale if final_view.opened is not None else 1.0
+        final_view = apply_updates(RunView(), updates)
+        self.workload_start_ns = final_view.workload_start_ns
+        self.scale = final_view.description.scale if final_view.description is not None else 1.0
         self._first = [update for update in updates if not isinstance(update, RecordLines | Clock | RunFinished)]
         self._last = [update for update in updates if isinstance(update, RunFinished)]
         self._lines = sorted(
@@ -41,7 +41,7 @@ class Playback:
         )
         self._end_ns = max((line.at_ns for line in self._lines), default=0)
         self._position = 0
-        self.over = False
+        self.is_over = False
 
     def advance_to(self, at_ns: int) -> tuple[RunUpdate, ...]:
         """Advance to `at_ns` and return the messages since the previous call."""
@@ -54,8 +54,8 @@ class Playback:
         ]
         first = self._first
         self._first = []
-        self.over = self._position == len(self._lines)
-        return (*first, *batch, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.over else ()))
+        self.is_over = self._position == len(self._lines)
+        return (*first, *batch, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.is_over else ()))
 
 
 def _lines(updates: Iterable[RecordLines]) -> Iterator[_Line]:
@@ -63,7 +63,7 @@ def _lines(updates: Iterable[RecordLines]) -> Iterator[_Line]:
     newest: dict[str, int] = {}
     for batch in updates:
         for number, line in enumerate(batch.lines, batch.first):
-            newest[batch.file] = max(newest.get(batch.file, 0), time_of(line))
+            newest[batch.file] = max(newest.get(batch.file, 0), record_time_ns(line))
             yield _Line(newest[batch.file], batch.file, number, line)
 
 

@@ -31,8 +31,8 @@ class RunOptions(msgspec.Struct, frozen=True):
     scale: float = 1.0
     backends: dict[str, tuple[str, ...]] = {}
     without: tuple[str, ...] = ()
-    waits: bool = False
-    by_hand: bool = False
+    waits_for_go: bool = False
+    is_manual: bool = False
     answers: tuple[str, ...] | None = None
 
 
@@ -53,7 +53,7 @@ class Refused(msgspec.Struct, frozen=True, array_like=True, tag="refused"):
     """The run cannot start. `is_usage_error` is True for an invalid request, and False for a machine problem."""
 
     why: str
-    usage: bool
+    is_usage_error: bool
 
 
 REQUESTS: Codec[RunRequest] = Codec(RunRequest)

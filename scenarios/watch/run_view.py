@@ -18,15 +18,15 @@ from scenarios.records.outcome import Outcome
 from scenarios.watch.messages import RunDescription
 
 ROWS_MAX = 2_000
-MARKS_MAX = 400
+TRACE_EVENTS_MAX = 400
 WINDOW_OPEN_MIN_NS = 200_000_000
 SPANS_MAX = 200
-BEATS_MAX = 2_000
+TIMELINE_SLOTS_MAX = 2_000
 FAULTS_MAX = 200
 EACH_MAX = 100  # characters kept in a cell with `show = "each FIELD"`
 WORDS_CHARS_MAX = 200  # longer text keeps its beginning
 CURVE_MAX = 2_000
-BEAT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
+TIMELINE_SLOT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
 
 
 class Cell(msgspec.Struct, frozen=True):
@@ -41,7 +41,7 @@ class Cell(msgspec.Struct, frozen=True):
 
     value: Any
     at_ns: int
-    known: frozenset[str] = frozenset()
+    seen_values: frozenset[str] = frozenset()
     code: str | None = None
 
     @property
@@ -57,7 +57,7 @@ class Span(msgspec.Struct, frozen=True):
     state: str
 
 
-class ProcessSeen(msgspec.Struct, frozen=True):
+class ObservedProcess(msgspec.Struct, frozen=True):
     """A process's state, as the runner recorded it.
 
     Attributes:
@@ -69,13 +69,13 @@ class ProcessSeen(msgspec.Struct, frozen=True):
     name: str
     pid: int = 0
     state: str = "waiting"  # "waiting" | "up" | "paused" | "gone"
-    status: int = 0
-    lives: int = 0
-    between: tuple[str, ...] = ()
+    exit_status: int = 0
+    start_count: int = 0
+    link_ends: tuple[str, ...] = ()
     spans: tuple[Span, ...] = ()
 
 
-class FaultSeen(msgspec.Struct, frozen=True):
+class ObservedFault(msgspec.Struct, frozen=True):
     """A fault that was injected.
 
     Attributes:
@@ -92,13 +92,13 @@ class FaultSeen(msgspec.Struct, frozen=True):
     target: str
     on: str
     ms: float | None
-    landed_ns: int
+    started_ns: int
     ended_ns: int = 0
     hits: int = 0
-    who: tuple[str, ...] = ()
+    affected: tuple[str, ...] = ()
 
 
-class Mark(msgspec.Struct, frozen=True):
+class TraceEvent(msgspec.Struct, frozen=True):
     """A trace event of a process."""
 
     at_ns: int
@@ -107,7 +107,7 @@ class Mark(msgspec.Struct, frozen=True):
     text: str
 
 
-class AskedFault(msgspec.Struct, frozen=True):
+class PendingFault(msgspec.Struct, frozen=True):
     """A planned fault that a manual run is asking the operator about."""
 
     do: str
@@ -116,7 +116,7 @@ class AskedFault(msgspec.Struct, frozen=True):
     why: str = ""
 
 
-class Answer(msgspec.Struct, frozen=True):
+class CommandResult(msgspec.Struct, frozen=True):
     """The response to a command. `request` is the number of the command."""
 
     request: int
@@ -153,39 +153,39 @@ class RunView(msgspec.Struct, frozen=True):
         bad_in_both: The cells (row, column) and counters ("", index) that are bad in both variants.
     """
 
-    opened: RunDescription | None = None
+    description: RunDescription | None = None
     phase: str = ""  # "servers" | "processes" | "waiting" (for `GO`) | "running" | "ending"
-    went_ns: int = 0  # when the workload began; 0 before that
+    workload_start_ns: int = 0  # when the workload began; 0 before that
     ended_ns: int = 0
     now_ns: int = 0
-    behind: int = 0
-    processes: dict[str, ProcessSeen] = {}
-    faults: tuple[FaultSeen, ...] = ()
-    toggles: dict[str, str] = {}
+    unsent_bytes: int = 0
+    processes: dict[str, ObservedProcess] = {}
+    faults: tuple[ObservedFault, ...] = ()
+    settings: dict[str, str] = {}
     rows: dict[str, dict[int, Cell]] = {}
-    rows_left_out: int = 0
-    asked: dict[str, dict[int, str]] = {}
+    omitted_rows: int = 0
+    open_requests: dict[str, dict[int, str]] = {}
     counters: tuple[Cell, ...] = ()
     curves: tuple[tuple[Cell, ...], ...] = ()
-    counts: dict[str, int] = {}
-    firsts: dict[str, int] = {}
-    beats: dict[str, tuple[int, ...]] = {}
-    before: dict[str, tuple[str, str]] = {}
-    marks: tuple[Mark, ...] = ()
-    opens: tuple[int, ...] = ()
-    closes: tuple[int, ...] = ()
+    record_counts: dict[str, int] = {}
+    first_record_ns: dict[str, int] = {}
+    timeline_slots: dict[str, tuple[int, ...]] = {}
+    previous_values: dict[str, tuple[str, str]] = {}
+    trace_events: tuple[TraceEvent, ...] = ()
+    window_opens_ns: tuple[int, ...] = ()
+    window_closes_ns: tuple[int, ...] = ()
     outcome: Outcome | None = None
-    answer: Answer | None = None
-    lost: str = ""
-    asks: tuple[AskedFault, ...] = ()
+    last_response: CommandResult | None = None
+    lost_reason: str = ""
+    pending_faults: tuple[PendingFault, ...] = ()
     answers: tuple[str, ...] = ()
-    stood_ns: int = 0
-    struck: frozenset[tuple[str, int]] = frozenset()
+    frozen_ns: int = 0
+    bad_in_both: frozenset[tuple[str, int]] = frozenset()
 
     @property
-    def over(self) -> bool:
+    def is_over(self) -> bool:
         """Whether the run has ended, with or without a verdict."""
-        return self.outcome is not None or bool(self.lost)
+        return self.outcome is not None or bool(self.lost_reason)
 
     @property
     def timed_out(self) -> bool:
@@ -195,26 +195,26 @@ class RunView(msgspec.Struct, frozen=True):
             return False
         return (
             is_vacuous
-            and self.opened is not None
-            and not self.opened.fills_time
-            and self.workload_elapsed_s >= self.opened.duration_s
+            and self.description is not None
+            and not self.description.uses_full_duration
+            and self.workload_elapsed_s >= self.description.duration_s
         )
 
     @property
     def workload_elapsed_s(self) -> float:
         """The elapsed time of the workload."""
-        return max(0, (self.ended_ns or self.now_ns) - self.went_ns) / 1e9 if self.went_ns else 0.0
+        return max(0, (self.ended_ns or self.now_ns) - self.workload_start_ns) / 1e9 if self.workload_start_ns else 0.0
 
     @property
     def view(self) -> View:
-        return self.opened.view if self.opened is not None else View()
+        return self.description.view if self.description is not None else View()
 
 
 def windows_of(run: RunView) -> list[tuple[int, int]]:
     """Return the vulnerable windows as (opened, closed), with 0 for one still open. Overlapping windows are merged."""
     windows: list[tuple[int, int]] = []
-    closes = deque(sorted(run.closes))
-    for opened in sorted(run.opens):
+    closes = deque(sorted(run.window_closes_ns))
+    for opened in sorted(run.window_opens_ns):
         if windows and (not windows[-1][1] or opened <= windows[-1][1]):
             continue
         while closes and closes[0] <= opened:
@@ -239,21 +239,21 @@ class WindowPosition(msgspec.Struct, frozen=True):
     distance_ns: int | None = None
 
 
-def window_position(run: RunView, fault: FaultSeen) -> WindowPosition | None:
+def window_position(run: RunView, fault: ObservedFault) -> WindowPosition | None:
     """Locate a fault relative to the window. Return None without a window, or for a fault on another process."""
-    window = run.opened.window if run.opened is not None else None
+    window = run.description.window if run.description is not None else None
     if window is None or fault.target != window.process:
         return None
     windows = windows_of(run)
-    last = next((period for period in reversed(windows) if period[0] <= fault.landed_ns), None)
+    last = next((period for period in reversed(windows) if period[0] <= fault.started_ns), None)
     if last is None:
-        return WindowPosition("before", windows[0][0] - fault.landed_ns if windows else None)
-    if last[1] and fault.landed_ns > last[1]:
-        return WindowPosition("after", fault.landed_ns - last[1])
+        return WindowPosition("before", windows[0][0] - fault.started_ns if windows else None)
+    if last[1] and fault.started_ns > last[1]:
+        return WindowPosition("after", fault.started_ns - last[1])
     return WindowPosition("inside")
 
 
-def describe_window_position(run: RunView, fault: FaultSeen) -> str:
+def describe_window_position(run: RunView, fault: ObservedFault) -> str:
     """Describe `window_position`, such as "38 ms after the window". Return "" if there is none."""
     position = window_position(run, fault)
     if position is None:

@@ -117,10 +117,10 @@ def _incidents() -> Iterator[str]:
 
 
 def _incident_row(spec: IncidentSpec) -> tuple[str, ...]:
-    cause = next(diagnosis.text for diagnosis in spec.drill.diagnosis if diagnosis.right)
-    fix = spec.drill.right_actions[0]
-    changed = (f"{toggle.name}={toggle.canonical}" for toggle in spec.toggle if toggle.canonical != toggle.broken)
-    return str(spec.scenario.n), f"`{spec.slug}`", spec.seed.result, cause, fix[0].upper() + fix[1:], _code(changed)
+    cause = next(diagnosis.text for diagnosis in spec.drill.diagnoses if diagnosis.right)
+    fix = spec.drill.fixing_actions[0]
+    changed = (f"{toggle.name}={toggle.fixed}" for toggle in spec.settings if toggle.fixed != toggle.broken)
+    return str(spec.scenario.n), f"`{spec.slug}`", spec.report.result, cause, fix[0].upper() + fix[1:], _code(changed)
 
 
 def _limits() -> Iterator[str]:

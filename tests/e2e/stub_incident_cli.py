@@ -12,7 +12,7 @@ from scenarios.catalog import Incident
 from scenarios.records.outcome import Outcome
 from scenarios.run import runner
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.verdicts import judge
+from scenarios.verdict.verdicts import compute_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import main
 
@@ -20,7 +20,7 @@ DOUBLE_CHARGES = [charged(order, caller) for caller in ("w2", "w1") for order in
 
 
 def run_stub(incident: Incident, _options: RunOptions, runs: Path) -> Outcome:
-    return judge(incident, stale_lock_run(Path(tempfile.mkdtemp(dir=runs)), DOUBLE_CHARGES), 1.0)
+    return compute_verdict(incident, stale_lock_run(Path(tempfile.mkdtemp(dir=runs)), DOUBLE_CHARGES), 1.0)
 
 
 if __name__ == "__main__":

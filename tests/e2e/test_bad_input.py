@@ -17,8 +17,8 @@ import pytest
 from cluster.session.journal import MAGIC, Journal
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Heartbeat
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.cluster.supervisor.labs import Labs
 from tests.e2e.cli_process import environment, faultline
 from tests.e2e.small_disk import SmallDisk
@@ -331,7 +331,7 @@ def test_json_escapes_characters_missing_from_the_output_encoding(runtime: Path,
 
 def test_non_utf8_path_is_rejected_in_json_and_escaped_in_text(runtime: Path) -> None:
     made = stale_lock_run(runtime / "even", [charged(order, "w2") for order in ORDERS])
-    write_verdict(made, judge(load("stale-lock-holder"), made, 1.0))
+    write_verdict(made, compute_verdict(load_incident("stale-lock-holder"), made, 1.0))
     odd = str(made.rename(runtime / "odd\udcff"))
     assert_rejected(faultline(runtime, "verify", odd, "--json"), USAGE, "odd\\udcff' is not valid UTF-8")
     assert faultline(runtime, "verify", odd).stdout.splitlines()[-1].endswith("odd\\udcff")

@@ -14,8 +14,8 @@ from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
 from cluster.session.journal import Journal
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.cluster.telemetry.sample_events import opened
 from tests.e2e.cli_process import environment
 from tests.e2e.stub_incident_cli import DOUBLE_CHARGES
@@ -83,7 +83,7 @@ def here(runtime: Path) -> Path:
         '{"type": "ok", "process": 1, "f": "read", "value": 2}\n'
     )
     made = stale_lock_run(runtime / "run", DOUBLE_CHARGES)
-    write_verdict(made, judge(load("stale-lock-holder"), made, 1.0))
+    write_verdict(made, compute_verdict(load_incident("stale-lock-holder"), made, 1.0))
     journal = Journal(str(runtime / "whole.flt"), print)
     journal.write(opened())
     journal.close()

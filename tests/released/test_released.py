@@ -150,9 +150,9 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
 def test_measured_effects_are_read(tmp_path):
     copied(SECOND / "effects-1.json", tmp_path / "double-refund.json")
     found = effects.load_effects(tmp_path, "double-refund")
-    assert found.here
-    assert len(found.alone) == 6
-    assert found.cure == ("idempotency=on", "key=saga+step+kind", "store=same_txn")
+    assert found.measured_locally
+    assert len(found.single_settings) == 6
+    assert found.minimal_fix == ("idempotency=on", "key=saga+step+kind", "store=same_txn")
 
 
 def test_settings_are_read_with_their_lines(tmp_path, monkeypatch, capsys):

@@ -20,7 +20,7 @@ from tests.scenarios.real_runs import RealRuns
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[embedded.Server]:
     allocated = ports.allocate(1)
-    server = embedded.prepare_one(tmp_path, allocated.ports[0])
+    server = embedded.configure_server(tmp_path, allocated.ports[0])
     process = subprocess.Popen(server.argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     yield server
     process.kill()

@@ -14,21 +14,21 @@ class FakeProcess:
     """A fake process. It calls `hit` with the name of each failpoint, and records trace events in `traced`."""
 
     def __init__(
-        self, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup, toggles: dict[str, str] | None = None
+        self, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup, settings: dict[str, str] | None = None
     ) -> None:
         self.name = "payd"
         self.args = args
         self.tasks = tasks
-        self.work = root
+        self.work_dir = root
         self.ledger_path = root / "ledger" / "payd.jsonl"
         self.history = History("client", root / "history" / "client.jsonl")
         self.rng = random.Random(1)
-        self.toggles = toggles or {}
+        self.settings = settings or {}
         self.traced: list[tuple[str, dict[str, Any]]] = []
         self.dies_at = ""
 
-    def toggle(self, name: str, otherwise: str | None = None) -> str:
-        return self.toggles[name] if otherwise is None else self.toggles.get(name, otherwise)
+    def setting(self, name: str, default: str | None = None) -> str:
+        return self.settings[name] if default is None else self.settings.get(name, default)
 
     def trace(self, event: str, **fields: Any) -> None:
         self.traced.append((event, fields))
@@ -38,8 +38,8 @@ class FakeProcess:
         if name == self.dies_at:
             raise SimulatedCrash
 
-    def socket_of(self, process: str) -> str:
-        return str(self.work / f"{process}.sock")
+    def socket_path(self, process: str) -> str:
+        return str(self.work_dir / f"{process}.sock")
 
 
 class SimulatedCrash(Exception):

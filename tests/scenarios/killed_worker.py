@@ -10,11 +10,11 @@ from pathlib import Path
 
 import msgspec
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.run.runner import RunOptions, run
 
 if __name__ == "__main__":
-    incident = load("stale-lock-holder")
-    fault = msgspec.structs.replace(incident.card.fault[0], do="kill", ms="100")
-    changed = msgspec.structs.replace(incident, card=msgspec.structs.replace(incident.card, fault=(fault,)))
+    incident = load_incident("stale-lock-holder")
+    fault = msgspec.structs.replace(incident.spec.faults[0], do="kill", ms="100")
+    changed = msgspec.structs.replace(incident, spec=msgspec.structs.replace(incident.spec, faults=(fault,)))
     sys.stdout.write(run(changed, RunOptions("broken", ("ttl_ms=500",)), Path(sys.argv[1])).run_dir)

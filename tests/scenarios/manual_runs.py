@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.records.outcome import Outcome
 from scenarios.watch.client import RunSession
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
@@ -19,8 +19,8 @@ async def run_with_answer(
         session = await RunSession.open(RunRequest(slug, options, str(runs.runs)))
         try:
             async for batch in session.updates():
-                run = fold_all(run, batch)
-                if run.asks and told == len(run.answers) and run.stood_ns >= stands_s * 1e9:
+                run = apply_updates(run, batch)
+                if run.pending_faults and told == len(run.answers) and run.frozen_ns >= stands_s * 1e9:
                     session.submit(answer)
                     told += 1
         finally:
@@ -29,5 +29,5 @@ async def run_with_answer(
 
 
 def outcome_of(run: RunView) -> Outcome:
-    assert run.outcome is not None, run.lost
+    assert run.outcome is not None, run.lost_reason
     return run.outcome

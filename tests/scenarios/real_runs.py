@@ -17,8 +17,8 @@ from typing import Any
 
 import msgspec
 
-from scenarios.catalog import load
-from scenarios.model import Metamorphic
+from scenarios.catalog import load_incident
+from scenarios.model import MetamorphicCase
 from scenarios.records.outcome import Outcome
 from scenarios.verdict.report import check_case, compare_pair
 from tests.scenarios.faultline_runs import faultline
@@ -56,23 +56,26 @@ class RealRuns:
     @contextmanager
     def place(self, slug: str) -> Iterator[None]:
         """Hold the lock that a run of this incident needs: exclusive if it must run alone, otherwise shared."""
-        with _locked(self._root / "all.lock", fcntl.LOCK_EX if load(slug).card.scenario.alone else fcntl.LOCK_SH):
+        with _locked(
+            self._root / "all.lock",
+            fcntl.LOCK_EX if load_incident(slug).spec.scenario.must_run_alone else fcntl.LOCK_SH,
+        ):
             yield
 
     def pair(self, slug: str) -> Any:
         """Return both variants, in the format of `faultline pair`."""
         return msgspec.to_builtins(
-            compare_pair(load(slug).card, self.outcome(slug, "broken"), self.outcome(slug, "canonical"))
+            compare_pair(load_incident(slug).spec, self.outcome(slug, "broken"), self.outcome(slug, "canonical"))
         )
 
     def cases(self, slug: str) -> dict[str, Any]:
         """Return all metamorphic cases by name, in the format of `faultline meta`."""
         return {
             wanted.name: msgspec.to_builtins(check_case(wanted, self.case(slug, wanted)))
-            for wanted in load(slug).play.METAMORPHIC
+            for wanted in load_incident(slug).workload_module.METAMORPHIC
         }
 
-    def case(self, slug: str, case: Metamorphic) -> Outcome:
+    def case(self, slug: str, case: MetamorphicCase) -> Outcome:
         """Return the outcome of one metamorphic case."""
         return self.outcome(slug, case.base, tuple(f"{name}={value}" for name, value in case.overrides.items()))
 

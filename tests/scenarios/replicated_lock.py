@@ -13,19 +13,19 @@ import msgspec
 from scenarios.card.backends import Backend
 from scenarios.card.faults import Fault
 from scenarios.card.links import Link
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.run.runner import RunOptions, run
 
 if __name__ == "__main__":
-    incident = load("stale-lock-holder")
+    incident = load_incident("stale-lock-holder")
     card = msgspec.structs.replace(
-        incident.card,
-        backend={**incident.card.backend, "redis": Backend(use="x", count=2, replicate=True, when="lock=redis")},
-        link=(Link("redis2", "redis"),),
-        fault=(
-            *incident.card.fault,
+        incident.spec,
+        backends={**incident.spec.backends, "redis": Backend(use="x", count=2, replicate=True, when="lock=redis")},
+        links=(Link("redis2", "redis"),),
+        faults=(
+            *incident.spec.faults,
             Fault(do="cut", target="redis1 | redis2", on="trace:worker.holds_all@w1", ms="200"),
         ),
     )
-    changed = msgspec.structs.replace(incident, card=card)
+    changed = msgspec.structs.replace(incident, spec=card)
     sys.stdout.write(run(changed, RunOptions("broken", ("ttl_ms=500",)), Path(sys.argv[1])).run_dir)

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from scenarios.lines import GENESIS, digest, encode
+from scenarios.lines import GENESIS_HASH, digest, encode
 
 ORDERS = ("order-1", "order-2")
 TOGGLES = {"fencing": "off", "lock": "redis", "ttl_ms": "1000", "watchdog": "off", "check_before_write": "off"}
@@ -20,7 +20,7 @@ def write_lines(path: Path, lines: list[dict[str, Any]]) -> None:
 
 def write_ledger(path: Path, lines: list[dict[str, Any]]) -> None:
     """Write records with a ledger's hash chain."""
-    before, chained = GENESIS, []
+    before, chained = GENESIS_HASH, []
     for number, line in enumerate(lines):
         chained.append({"seq": number, "mono_ns": number, "prev_sha": before, **line})
         before = digest(encode(chained[-1]))

@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
 Lines = list[dict[str, Any]]
@@ -16,7 +16,7 @@ Lines = list[dict[str, Any]]
 
 def run_dir(root: Path, slug: str, variant: str, changed: dict[str, str], workload: Lines, **records: Lines) -> Path:
     """Write a run directory. The keys of `records` are `faults`, `supervisor`, `history_NAME` or `ledger_NAME`."""
-    toggles = load(slug).card.variant_settings(variant) | changed
+    toggles = load_incident(slug).spec.variant_settings(variant) | changed
     root.mkdir(parents=True, exist_ok=True)
     params = {"slug": slug, "variant": variant, "toggles": toggles, "seed": 1, "scale": 1.0}
     (root / "params.json").write_bytes(msgspec.json.encode(params))
@@ -33,4 +33,4 @@ def run_dir(root: Path, slug: str, variant: str, changed: dict[str, str], worklo
 
 
 def judged(root: Path) -> Outcome:
-    return judge(load(msgspec.json.decode((root / "params.json").read_bytes())["slug"]), root, 1.0)
+    return compute_verdict(load_incident(msgspec.json.decode((root / "params.json").read_bytes())["slug"]), root, 1.0)

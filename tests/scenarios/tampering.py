@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from scenarios.lines import GENESIS, digest, encode
+from scenarios.lines import GENESIS_HASH, digest, encode
 
 Touch = Callable[[list[bytes], int], list[bytes]]
 
@@ -38,7 +38,7 @@ def tampered_versions(file: Path) -> Iterator[tuple[str, bytes]]:
 
 def rechained(lines: list[bytes]) -> bytes:
     """Return the ledger with a rebuilt, valid hash chain."""
-    before, made = GENESIS, b""
+    before, made = GENESIS_HASH, b""
     for number, line in enumerate(lines):
         fields = {**msgspec.json.decode(line), "seq": number, "prev_sha": before}
         made += encode(fields)

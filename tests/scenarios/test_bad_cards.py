@@ -48,13 +48,13 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     ],
 )
 def test_spec_is_the_same_in_any_file_encoding(saved: Callable[[str], bytes], folder: Path) -> None:
-    clean = catalog.load("double-refund").card
+    clean = catalog.load_incident("double-refund").spec
     file = folder / "transactions/double_refund/incident.toml"
     text = file.read_text()
     file.write_bytes(saved(text))
     assert file.read_bytes() != text.encode()
-    assert catalog.load("double-refund").card.proc == clean.proc
-    assert catalog.load("double-refund").card.toggle == clean.toggle
+    assert catalog.load_incident("double-refund").spec.processes == clean.processes
+    assert catalog.load_incident("double-refund").spec.settings == clean.settings
 
 
 @pytest.mark.parametrize(
@@ -106,17 +106,17 @@ def test_only_the_invalid_incident_is_unavailable(
     for command in ("show", "run"):
         assert run([command, "stale-lock-holder"]) == USAGE
         assert capsys.readouterr().err.startswith(f"faultline: scenarios/{SPOILT}:1: ")
-    assert catalog.load("double-refund").card.slug == "double-refund"
+    assert catalog.load_incident("double-refund").spec.slug == "double-refund"
     assert run(["show", "double-refund"]) == GOOD
 
 
 def test_many_spec_errors_take_one_line_of_the_list(folder: Path) -> None:
     text = (folder / SPOILT).read_text()
     (folder / SPOILT).write_text(text.replace("duration_s = ", "duration_s = 99").replace("nth = 10", "nth = 0"))
-    (entry,) = [one for one in catalog.entries() if one.row.slug == "stale-lock-holder"]
-    assert entry.card is None
+    (entry,) = [one for one in catalog.list_entries() if one.row.slug == "stale-lock-holder"]
+    assert entry.spec is None
     line = text.count("\n", 0, text.index("duration_s = ")) + 1
-    assert re.fullmatch(rf"scenarios/{SPOILT}:{line}: scenario.duration_s: [^\n]+ \(and \d more\)", entry.wrong)
+    assert re.fullmatch(rf"scenarios/{SPOILT}:{line}: scenario.duration_s: [^\n]+ \(and \d more\)", entry.error)
     with pytest.raises(UsageError, match="duration_s"):
         catalog.load_specs()
 
@@ -158,7 +158,7 @@ def test_spec_over_a_limit_exits_2_with_one_line(folder, capsys, old, new, cause
 )
 def test_incident_whose_import_fails_exits_2_with_one_line(folder, monkeypatch, capsys, part, source, expected):
     package = "scenarios.election.stale_lock_holder"
-    catalog.load("stale-lock-holder")
+    catalog.load_incident("stale-lock-holder")
     monkeypatch.delitem(sys.modules, f"{package}.{part}")
     monkeypatch.setattr(sys.modules[package], part, getattr(sys.modules[package], part))
     monkeypatch.setattr(sys.modules[package], "__path__", [str((folder / SPOILT).parent)])

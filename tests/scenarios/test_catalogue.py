@@ -10,10 +10,10 @@ import sys
 import pytest
 
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import load, load_specs
-from scenarios.seed_rows import rows
+from scenarios.catalog import load_incident, load_specs
+from scenarios.seed_rows import load_report_rows
 
-ROWS = {row.slug: row for row in rows()}
+ROWS = {row.slug: row for row in load_report_rows()}
 each_card = pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 
 
@@ -25,25 +25,25 @@ def test_the_report_has_its_24_rows_in_order() -> None:
 @each_card
 def test_spec_quotes_its_report_row_verbatim(card: IncidentSpec) -> None:
     row = ROWS[card.slug]
-    assert card.seed == row.seed
+    assert card.report == row.report
     assert (card.scenario.n, card.scenario.family, card.scenario.mechanism) == (row.n, row.family, row.mechanism)
 
 
 @each_card
 def test_every_report_pattern_has_a_setting(card: IncidentSpec) -> None:
-    assert {text for toggle in card.toggle for text in toggle.patterns} == set(card.seed.patterns)
+    assert {text for toggle in card.settings for text in toggle.patterns} == set(card.report.patterns)
 
 
 @each_card
 def test_fault_reason_is_self_contained(card: IncidentSpec) -> None:
     """A manual run shows the reason in its prompt, one fault at a time."""
-    leaning = [step.why for step in card.fault if re.match(r"(and|too|again|the same|once more)\b", step.why)]
+    leaning = [step.why for step in card.faults if re.match(r"(and|too|again|the same|once more)\b", step.why)]
     assert not leaning
 
 
 @each_card
 def test_rule_descriptions_match_rules_of_the_oracle(card: IncidentSpec) -> None:
-    judge = inspect.getsource(load(card.slug).oracle)
+    judge = inspect.getsource(load_incident(card.slug).oracle)
     assert [rule for rule in card.view.rules if f'"{rule}"' not in judge] == []
 
 
@@ -54,36 +54,40 @@ def is_alternative(cure):
 
 def _turned(card: IncidentSpec) -> set[str]:
     """Return the fixes that the fixed variant enables."""
-    return {text for toggle in card.toggle for text in toggle.cures if toggle.canonical != toggle.broken}
+    return {text for toggle in card.settings for text in toggle.fixes if toggle.fixed != toggle.broken}
 
 
 @each_card
 def test_every_report_fix_is_enabled_by_the_fixed_variant(card: IncidentSpec) -> None:
-    assert {cure for cure in card.seed.canonical if not is_alternative(cure)} <= _turned(card)
+    assert {cure for cure in card.report.fixes if not is_alternative(cure)} <= _turned(card)
 
 
 @each_card
 def test_every_alternative_fix_has_a_setting_and_a_passing_case(card: IncidentSpec) -> None:
-    passing = [case for case in load(card.slug).play.METAMORPHIC if case.expect == "PASS" and case.base == "broken"]
+    passing = [
+        case
+        for case in load_incident(card.slug).workload_module.METAMORPHIC
+        if case.expect == "PASS" and case.base == "broken"
+    ]
     turned = {
         name
         for case in passing
         for name, value in case.overrides.items()
         if value != card.variant_settings("broken")[name]
     }
-    shown = {text for toggle in card.toggle if toggle.name in turned for text in toggle.cures}
-    assert {cure for cure in card.seed.canonical if is_alternative(cure)} <= shown | _turned(card)
+    shown = {text for toggle in card.settings if toggle.name in turned for text in toggle.fixes}
+    assert {cure for cure in card.report.fixes if is_alternative(cure)} <= shown | _turned(card)
 
 
 @each_card
 def test_an_incident_has_cases_of_both_kinds(card: IncidentSpec) -> None:
-    assert {case.expect for case in load(card.slug).play.METAMORPHIC} == {"PASS", "FAIL"}
+    assert {case.expect for case in load_incident(card.slug).workload_module.METAMORPHIC} == {"PASS", "FAIL"}
 
 
 @each_card
 def test_oracle_imports_only_records_and_checkers(card: IncidentSpec) -> None:
     """Check imports against an allow list, which complements the deny lists of the layer contracts."""
-    tree = ast.parse(inspect.getsource(load(card.slug).oracle))  # type: ignore[arg-type]
+    tree = ast.parse(inspect.getsource(load_incident(card.slug).oracle))  # type: ignore[arg-type]
     found = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
     found |= {node.module or "" for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
     strange = {

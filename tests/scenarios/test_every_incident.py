@@ -16,16 +16,16 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.scoring import SERVED_MIN
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 from scenarios.records import Records
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.report import check_case, compare_pair
-from scenarios.verdict.verdicts import VERDICT, digests, judge, verify
+from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, digests, verify
 from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.tampering import rechained, tampered_versions
@@ -41,7 +41,7 @@ def _quick() -> set[str]:
     """Return the shortest incidents whose pairs fit in the time budget, at their maximum durations."""
     left_s, found = QUICK_S, set()
     for card in sorted(
-        (card for card in CARDS if not card.scenario.alone),
+        (card for card in CARDS if not card.scenario.must_run_alone),
         key=lambda card: (card.scenario.duration_s, card.scenario.n),
     ):
         left_s -= card.scenario.duration_s * len(VARIANTS)
@@ -65,7 +65,7 @@ each_card = pytest.mark.parametrize(
 
 def _cases() -> Iterator[object]:
     for card in CARDS:
-        for wanted in load(card.slug).play.METAMORPHIC:
+        for wanted in load_incident(card.slug).workload_module.METAMORPHIC:
             yield pytest.param(card, wanted, id=f"{card.slug}-{wanted.name.replace(' ', '-')}", marks=_marks(card.slug))
 
 
@@ -73,14 +73,14 @@ def _cases() -> Iterator[object]:
 def test_broken_variant_fails_and_fixed_variant_passes(card: IncidentSpec, real_runs: RealRuns) -> None:
     broken, canonical = (real_runs.outcome(card.slug, variant) for variant in VARIANTS)
     assert (broken.verdict, canonical.verdict) == ("FAIL", "PASS"), (broken, canonical)
-    assert broken.violations.count >= card.verdict.at_least
+    assert broken.violations.count >= card.verdict.min_violations
     assert canonical.violations.count <= card.verdict.max_violations
     assert all(broken.coverage.values()), broken
     assert all(canonical.coverage.values()), canonical
     found = compare_pair(card, broken, canonical)
     assert found.same_faults, "see faults.jsonl of both"
-    assert found.good
-    workloads = [Records(Path(outcome.run_dir)).truth() for outcome in (broken, canonical)]
+    assert found.as_expected
+    workloads = [Records(Path(outcome.run_dir)).generated_input() for outcome in (broken, canonical)]
     assert workloads[0] == workloads[1]
     assert workloads[0]["workload"]
 
@@ -88,9 +88,9 @@ def test_broken_variant_fails_and_fixed_variant_passes(card: IncidentSpec, real_
 @each_pair
 def test_run_lasts_at_least_as_long_as_its_spec_says(card: IncidentSpec, real_runs: RealRuns) -> None:
     """A busy machine can make it last longer."""
-    for variant, usual_s in zip(VARIANTS, card.scenario.usual_s, strict=True):
+    for variant, usual_s in zip(VARIANTS, card.scenario.typical_durations_s, strict=True):
         outcome = real_runs.outcome(card.slug, variant)
-        began_ns, ended_ns = Records(Path(outcome.run_dir)).worked_ns() or (0, 0)
+        began_ns, ended_ns = Records(Path(outcome.run_dir)).workload_span_ns() or (0, 0)
         assert 0 < 0.7 * usual_s < (ended_ns - began_ns) / 1e9 / outcome.scale, variant
 
 
@@ -98,17 +98,21 @@ def test_run_lasts_at_least_as_long_as_its_spec_says(card: IncidentSpec, real_ru
 def test_broken_run_pages_and_fixed_run_does_not(card: IncidentSpec, real_runs: RealRuns) -> None:
     """Every alert must fire. Alerts that are relative to the baseline use the fixed run as their baseline here."""
     broken, cured = (Records(Path(real_runs.outcome(card.slug, variant).run_dir)) for variant in VARIANTS)
-    assert card.drill.alert
-    plain = [replace(alert, against="") for alert in card.drill.alert]
+    assert card.drill.alert_rules
+    plain = [replace(alert, against="") for alert in card.drill.alert_rules]
     usual = {watch.alert.name: watch.value(cured.ended_ns()) or 0 for watch in replay_alerts(plain, cured)}
-    assert [watch.alert.name for watch in replay_alerts(card.drill.alert, broken, usual) if watch.fired is None] == []
-    assert [watch.fired for watch in replay_alerts(card.drill.alert, cured, usual) if watch.fired is not None] == []
+    assert [
+        watch.alert.name for watch in replay_alerts(card.drill.alert_rules, broken, usual) if watch.fired is None
+    ] == []
+    assert [
+        watch.fired for watch in replay_alerts(card.drill.alert_rules, cured, usual) if watch.fired is not None
+    ] == []
 
 
 @each_card
 def test_baseline_run_does_not_page(card: IncidentSpec, real_runs: RealRuns) -> None:
     """Run the same workload with the baseline settings. An alert is correct if an overloaded host caused violations."""
-    if card.drill.before == "broken":
+    if card.drill.baseline_variant == "broken":
         quiet = real_runs.outcome(card.slug, "broken", without=("faults",))
         assert quiet.alerts == () or quiet.violations.count
 
@@ -126,7 +130,7 @@ def test_stopping_the_workload_is_not_a_fix(card: IncidentSpec, real_runs: RealR
 def _served(card: IncidentSpec, run_dir: str) -> float:
     """Return the run's throughput as a share of what the spec expects from a fixed run."""
     assert card.drill.served is not None, "each card says it"
-    return evaluate_metric(card.drill.served.measure, Records(Path(run_dir))) / card.drill.served.cured
+    return evaluate_metric(card.drill.served.expression, Records(Path(run_dir))) / card.drill.served.fixed
 
 
 @each_pair
@@ -135,7 +139,7 @@ def test_demo_distinguishes_the_two_variants(card: IncidentSpec, real_runs: Real
     if card.demo is None:
         return
     runs = [
-        fold_all(RunView(), load_updates(card, Path(real_runs.outcome(card.slug, variant).run_dir)))
+        apply_updates(RunView(), load_updates(card, Path(real_runs.outcome(card.slug, variant).run_dir)))
         for variant in VARIANTS
     ]
     broken, canonical = (headline_number(run, card.demo.counter) for run in runs)
@@ -143,7 +147,7 @@ def test_demo_distinguishes_the_two_variants(card: IncidentSpec, real_runs: Real
     assert broken != canonical
     come = [due_captions(run, card.demo) for run in runs]
     assert come[0][-1] != come[1][-1]
-    assert {*come[0], *come[1]} == {*card.demo.say}
+    assert {*come[0], *come[1]} == {*card.demo.captions}
 
 
 @each_pair
@@ -181,9 +185,9 @@ def test_empty_or_duplicated_ledgers_do_not_pass(card: IncidentSpec, real_runs: 
 
     An incident without ledgers is tested on its client histories.
     """
-    incident = load(card.slug)
+    incident = load_incident(card.slug)
     run_dir = _copy(real_runs.outcome(card.slug, "canonical").run_dir, tmp_path)
-    (run_dir / VERDICT).unlink()
+    (run_dir / VERDICT_FILE).unlink()
     books = {
         file: file.read_bytes()
         for file in sorted((run_dir / "ledger").glob("*.jsonl")) or sorted((run_dir / "history").glob("*.jsonl"))
@@ -191,13 +195,13 @@ def test_empty_or_duplicated_ledgers_do_not_pass(card: IncidentSpec, real_runs: 
     assert books
     for file, whole in books.items():
         file.write_bytes(b"")
-        assert judge(incident, run_dir, 0.0).verdict != "PASS", f"{file.name} is empty"
+        assert compute_verdict(incident, run_dir, 0.0).verdict != "PASS", f"{file.name} is empty"
         file.write_bytes(whole)
-    assert judge(incident, run_dir, 0.0).verdict == "PASS"
+    assert compute_verdict(incident, run_dir, 0.0).verdict == "PASS"
     for file, whole in books.items():
         twice = [line for line in whole.splitlines(keepends=True) for _ in range(2)]
         file.write_bytes(rechained(twice) if file.parent.name == "ledger" else b"".join(twice))
-    assert judge(incident, run_dir, 0.0).verdict != "PASS", "everything is there twice"
+    assert compute_verdict(incident, run_dir, 0.0).verdict != "PASS", "everything is there twice"
 
 
 @each_card
@@ -209,9 +213,9 @@ def test_run_without_faults_or_workload_is_vacuous(
 
 
 @pytest.mark.parametrize(("card", "wanted"), list(_cases()))
-def test_metamorphic_case_holds(card: IncidentSpec, wanted: Metamorphic, real_runs: RealRuns) -> None:
+def test_metamorphic_case_holds(card: IncidentSpec, wanted: MetamorphicCase, real_runs: RealRuns) -> None:
     found = check_case(wanted, real_runs.case(card.slug, wanted))
-    assert found.good, found
+    assert found.as_expected, found
 
 
 def _copy(run_dir: str, to: Path) -> Path:

@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def test_a_replica_has_one_proxy_to_each_other_server() -> None:
     (one,) = plan_proxies([Link("redis2", "redis")], {"redis": ("redis1", "redis2")})
-    assert (one.name, one.src, one.dst, one.rank) == ("x1", "redis2", "redis1", 0)
+    assert (one.name, one.src, one.dst, one.server_index) == ("x1", "redis2", "redis1", 0)
 
 
 @pytest.mark.processes
@@ -37,9 +37,9 @@ def test_replica_follows_through_the_proxy_and_is_partitioned_there(tmp_path: Pa
     run_dir = Path(done.stdout)
     assert read_verdict(run_dir).outcome.verdict == "FAIL"
     records = Records(run_dir)
-    started = [line["process"] for line in records.supervisor() if line["event"] == "started"]
+    started = [line["process"] for line in records.supervisor_log() if line["event"] == "started"]
     assert started[:3] == ["x1", "redis1", "redis2"]
-    cut = [line["phase"] for line in records.faults() if line["do"] == "cut"]
+    cut = [line["phase"] for line in records.fault_log() if line["do"] == "cut"]
     assert cut == ["landed", "ended"]
     # The servers' logs show that the replica connects to the proxy, not to the primary's port.
     primary, replica = ((run_dir / "log" / f"redis{i}.log").read_text() for i in (1, 2))

@@ -25,7 +25,7 @@ from scenarios.run import runner
 from scenarios.run.orchestrator import Orchestrator
 from tui.cli import run as command_line
 
-_stopped, _wait_for_workload = ProcessFaults.stopped, Orchestrator._wait_for_workload
+_stopped, _wait_for_workload = ProcessFaults.on_stopped, Orchestrator._wait_for_workload
 
 
 def _tell(faults: ProcessFaults, process: str, at_us: int) -> Any:
@@ -63,7 +63,7 @@ class FullAfter(LineFile):
 
 
 if __name__ == "__main__":
-    ProcessFaults.stopped = _fail if sys.argv[2:] == ["bug"] else _tell  # type: ignore[method-assign]
+    ProcessFaults.on_stopped = _fail if sys.argv[2:] == ["bug"] else _tell  # type: ignore[method-assign]
     if sys.argv[2:] == ["late"]:
         Orchestrator._wait_for_workload = _until_late  # type: ignore[method-assign]
     options = sys.argv[2:] if sys.argv[2:3] and sys.argv[2].startswith("--") else []

@@ -11,7 +11,7 @@ from functools import cache
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import parse_action
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.history import score_and_save
@@ -24,7 +24,7 @@ from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import Batch, BatchState, DrillView, Page, ServiceSetting
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
 BATCH_INTERVAL_S = 20.0
 
@@ -57,11 +57,13 @@ def batches(states: str) -> tuple[Batch, ...]:
 
 
 SETTINGS = tuple(
-    ServiceSetting(one.name, one.help, one.broken, one.values, one.hot) for one in CARD.toggle if not one.staged
+    ServiceSetting(one.name, one.help, one.broken, one.values, one.is_live)
+    for one in CARD.settings
+    if not one.configures_failure
 )
 PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10", 3)
 STARTING = DrillView(
-    objective=CARD.seed.task, batches_max=24, hint_cost=4, settings=SETTINGS, root_causes=PLAN.choice_texts
+    objective=CARD.report.task, batches_max=24, hint_cost=4, settings=SETTINGS, root_causes=PLAN.choice_texts
 )
 QUIET = replace(STARTING, batches=batches("✓✓"), now_s=33.0, next_batch_in_s=7.0)
 PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, pages=(PAGED,))
@@ -72,7 +74,7 @@ MITIGATED = replace(
     ACKNOWLEDGED,
     batches=batches("✓✓✖✖▸"),
     now_s=86.0,
-    diagnosis_index=PLAN.choice_texts.index(PLAN.right),
+    diagnosis_index=PLAN.choice_texts.index(PLAN.root_cause),
     pinned=("history/w1",),
     summary="w1 paused while holding the lock",
     changes=(Change(71.0, "trainee", "fencing=on (applied immediately)"),),
@@ -92,12 +94,14 @@ def debriefed() -> DrillView:
     drill_log = log("..✖✖✓✓", *CURE)
     drill_log = replace(
         drill_log,
-        plan=replace(drill_log.plan, right=PLAN.right),
+        plan=replace(drill_log.plan, root_cause=PLAN.root_cause),
         batches=tuple(replace(batch, number=number) for number, batch in enumerate(drill_log.batches, 1)),
-        alerts=tuple(replace(alert, name=PAGED.name, says=PAGED.message) for alert in drill_log.alerts),
-        deeds=tuple(
-            replace(record, deed=replace(record.deed, what=PLAN.right)) if record.deed.verb == "diagnose" else record
-            for record in drill_log.deeds
+        alerts=tuple(replace(alert, name=PAGED.name, message=PAGED.message) for alert in drill_log.alerts),
+        actions=tuple(
+            replace(record, action=replace(record.action, argument=PLAN.root_cause))
+            if record.action.verb == "diagnose"
+            else record
+            for record in drill_log.actions
         ),
     )
     drill = replace(score_and_save(drill_log, CARD, None, blind=True), at_s=0.0)
@@ -124,10 +128,10 @@ class FakeDrill:
 
     def __init__(self, view: DrillView) -> None:
         self.view = view
-        self.changed: Callable[[DrillView], None] = lambda view: None
+        self.on_change: Callable[[DrillView], None] = lambda view: None
         self.commands: list[str] = []
 
-    async def play(self) -> None:
+    async def run(self) -> None:
         self.commands.append("play")
 
     async def load_batch(self, batch: int) -> None:

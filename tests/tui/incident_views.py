@@ -8,13 +8,13 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from scenarios.catalog import entry, load
-from scenarios.records import Params
+from scenarios.catalog import find_entry, load_incident
+from scenarios.records import RunParams
 from scenarios.watch.description import describe_run
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines
-from scenarios.watch.run_view import FaultSeen, RunView
-from tui.modes.incidents.runs import build_incident_card
+from scenarios.watch.run_view import ObservedFault, RunView
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 
 MS = 1_000_000
@@ -25,15 +25,15 @@ Lines = list[tuple[str, dict[str, Any]]]
 
 def run_of(slug: str, lines: Lines, now_ms: int, workload: Any = ()) -> RunView:
     """Build a run as of `now_ms` from (file name without extension, record) pairs in any order, timed by `ms`."""
-    card = load(slug).card
+    card = load_incident(slug).spec
     first = describe_run(
-        card, Params(slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), list(workload)
+        card, RunParams(slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), list(workload)
     )
     told = [
         RecordLines(f"{file}.jsonl", 1, (_timed(file, line),))
         for file, line in [("phases", {"ms": 0, "phase": "running"}), *lines]
     ]
-    return fold_all(RunView(), (first, *told, Clock((BEGAN_MS + now_ms) * MS, 0)))
+    return apply_updates(RunView(), (first, *told, Clock((BEGAN_MS + now_ms) * MS, 0)))
 
 
 def _timed(file: str, line: dict[str, Any]) -> dict[str, Any]:
@@ -41,19 +41,21 @@ def _timed(file: str, line: dict[str, Any]) -> dict[str, Any]:
 
 
 def view_of(slug: str, run: RunView) -> IncidentView:
-    return IncidentView(card=build_incident_card(entry(slug)), runs={"broken": run}, going=("broken",))
+    return IncidentView(
+        incident=build_incident_details(find_entry(slug)), runs={"broken": run}, running_sides=("broken",)
+    )
 
 
 def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:
     """Return the views before and after fencing is enabled in the broken run, too late for a complete fix."""
-    assert view.card is not None
+    assert view.incident is not None
     toggles = tuple(
         replace(one, late_limitation="holds taken before never expire") if one.name == "fencing" else one
-        for one in view.card.settings
+        for one in view.incident.settings
     )
-    before, run = replace(view, card=replace(view.card, settings=toggles)), view.runs["broken"]
-    turned = FaultSeen(-1, "set", "fencing=on", "hand", None, run.went_ns, run.went_ns)
-    run = replace(run, faults=(*run.faults, turned), toggles=run.toggles | {"fencing": "on"})
+    before, run = replace(view, incident=replace(view.incident, settings=toggles)), view.runs["broken"]
+    turned = ObservedFault(-1, "set", "fencing=on", "hand", None, run.workload_start_ns, run.workload_start_ns)
+    run = replace(run, faults=(*run.faults, turned), settings=run.settings | {"fencing": "on"})
     return before, replace(before, runs={**view.runs, "broken": run})
 
 
@@ -155,7 +157,7 @@ def old_configuration() -> RunView:
         _timed("history/", {"ms": 7_000 + i, "type": "ok", "value": {"asks": asks, "version": version}})
         for i, (asks, version) in enumerate(gets)
     )
-    return fold_all(run, [RecordLines("history/fleet.jsonl", 1, told)])
+    return apply_updates(run, [RecordLines("history/fleet.jsonl", 1, told)])
 
 
 @cache

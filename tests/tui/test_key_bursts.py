@@ -24,7 +24,7 @@ from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents import runs as runs_module
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 
@@ -73,7 +73,10 @@ async def test_key_burst_runs_the_incident_selected_at_the_key_press(
     monkeypatch.setattr(runs_module, "RunSession", InstantRunSession)
     monkeypatch.setattr(InstantRunSession, "requested", [])
     app = FaultlineApp(
-        FakeSession(), healthy(), ui_state(), staging=DashboardOptions([IncidentsMode(tmp_path, Settings(scale=1.0))])
+        FakeSession(),
+        healthy(),
+        ui_state(),
+        staging=DashboardOptions([IncidentsMode(tmp_path, RunDefaults(scale=1.0))]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         for burst in range(3):
@@ -95,10 +98,10 @@ async def test_key_burst_runs_the_incident_selected_at_the_key_press(
             await wait_for_workers(app)  # painting may have opened another screen
             assert set(InstantRunSession.requested) == ({expected} if expected else set())
             if expected:
-                app.context.controller(IncidentsMode).runs.turn_to(expected)
+                app.context.controller(IncidentsMode).runs.select(expected)
                 assert {
                     run.outcome.slug for run in app.store.get(IncidentView).runs.values() if run.outcome is not None
                 } == {expected}
-                app.context.controller(IncidentsMode).runs.turn_to(app.store.ui.of(IncidentState).slug)
+                app.context.controller(IncidentsMode).runs.select(app.store.ui.of(IncidentState).slug)
             if app.store.ui.screen == "run":
                 assert app.store.ui.of(IncidentState).slug in text_of(app, "title")

@@ -10,18 +10,18 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import entry, load, load_specs
+from scenarios.catalog import find_entry, load_incident, load_specs
 from scenarios.verdict import verdicts
 from scenarios.watch.demo import headline_number
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
 from tests.tui.builders import MODES
 from tui.modes.incidents.panes.values import counter_glyph_and_style, glyph_and_style
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
@@ -32,11 +32,11 @@ UI = UiState(screen="run")
 
 
 def reword_specs(monkeypatch):
-    monkeypatch.setattr(incident_views, "load", lambda slug: SimpleNamespace(card=reworded_card(slug)))
+    monkeypatch.setattr(incident_views, "load_incident", lambda slug: SimpleNamespace(card=reworded_card(slug)))
 
 
 def reword_verdict(run_dir):
-    path = run_dir / verdicts.VERDICT
+    path = run_dir / verdicts.VERDICT_FILE
     verdict = reword(json.loads(path.read_text()), {"text", "says", "how", "alerts.name"})
     verdict["outcome"]["coverage"] = {scramble(name): met for name, met in verdict["outcome"]["coverage"].items()}
     path.write_text(json.dumps(verdict))
@@ -49,9 +49,9 @@ def styles(run):
 
 def marked_rows(card, run_dir):
     """Return the names of the table's rows that are marked as part of a violation."""
-    run = fold_all(RunView(), load_updates(card, run_dir))
+    run = apply_updates(RunView(), load_updates(card, run_dir))
     rows = MODES.load_selector("broken")(
-        IncidentView(card=build_incident_card(entry(SLUG)), runs={"broken": run}), UI, 100, 30
+        IncidentView(incident=build_incident_details(find_entry(SLUG)), runs={"broken": run}), UI, 100, 30
     )
     lines = ["".join(text for text, _ in row) for row in rows]
     return [name for name in run.rows if any(line.startswith(f"✖{name} ") for line in lines)]
@@ -76,7 +76,7 @@ def test_stages_that_are_compared_declare_a_value(card):
     compared = [
         column for column in columns if column.bad or column.good or column.same_as or column.title in referenced
     ]
-    assert [stage.says for column in compared for stage in column.stage if not stage.value] == []
+    assert [stage.text for column in compared for stage in column.stage if not stage.value] == []
 
 
 def test_staged_counters_keep_their_figure_and_style_when_the_spec_is_reworded(monkeypatch):
@@ -94,8 +94,8 @@ def test_staged_counters_keep_their_figure_and_style_when_the_spec_is_reworded(m
 def test_violation_marks_its_row_when_the_verdict_is_reworded(tmp_path):
     never_charged, *others = ORDERS
     run_dir = stale_lock_run(tmp_path, [charged(order, "w2") for order in others])
-    verdicts.write_verdict(run_dir, verdicts.judge(load(SLUG), run_dir, 1.0))
-    assert marked_rows(load(SLUG).card, run_dir) == [never_charged]
+    verdicts.write_verdict(run_dir, verdicts.compute_verdict(load_incident(SLUG), run_dir, 1.0))
+    assert marked_rows(load_incident(SLUG).spec, run_dir) == [never_charged]
     reword_verdict(run_dir)
     assert marked_rows(reworded_card(SLUG), run_dir) == [never_charged]
 
@@ -103,8 +103,8 @@ def test_violation_marks_its_row_when_the_verdict_is_reworded(tmp_path):
 def test_verdict_without_subjects_marks_the_row_that_its_text_names(tmp_path):
     never_charged, *others = ORDERS
     run_dir = stale_lock_run(tmp_path, [charged(order, "w2") for order in others])
-    verdicts.write_verdict(run_dir, verdicts.judge(load(SLUG), run_dir, 1.0))
-    path = run_dir / verdicts.VERDICT
+    verdicts.write_verdict(run_dir, verdicts.compute_verdict(load_incident(SLUG), run_dir, 1.0))
+    path = run_dir / verdicts.VERDICT_FILE
     verdict = json.loads(path.read_text())
     verdict["outcome"]["violations"]["evidence"] = [
         {"rule": "missed_charge", "records": [], "text": f"{never_charged}: never charged"}
@@ -121,9 +121,9 @@ def test_released_run_keeps_its_verdict_and_styles_after_rewording(
     with tarfile.open(archive) as files:
         files.extractall(tmp_path, filter="data")
     run_dir = tmp_path / f"run-{side}"
-    before = fold_all(RunView(), load_updates(load(SLUG).card, run_dir))
+    before = apply_updates(RunView(), load_updates(load_incident(SLUG).spec, run_dir))
     reword_verdict(run_dir)
-    monkeypatch.setattr(verdicts, "load", lambda slug: replace(load(slug), card=reworded_card(slug)))
+    monkeypatch.setattr(verdicts, "load_incident", lambda slug: replace(load_incident(slug), spec=reworded_card(slug)))
     outcome = verdicts.verify(run_dir)
     assert (outcome.verdict, outcome.violations.count) == (verdict, count)
-    assert styles(fold_all(RunView(), load_updates(reworded_card(SLUG), run_dir))) == styles(before)
+    assert styles(apply_updates(RunView(), load_updates(reworded_card(SLUG), run_dir))) == styles(before)

@@ -11,7 +11,7 @@ import click
 
 from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION
-from tui.cli.incident_options import RUNS, progress, runs_dir
+from tui.cli.incident_options import RUNS_OPTION, ensure_runs_dir, print_progress
 from tui.cli.launcher_name import with_launcher_name
 from tui.option_types import corrected_spelling
 
@@ -38,9 +38,9 @@ PLAYLIST = {
 
 def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
     """Parse `--only`, a list of incident names or numbers, into slugs in the given order."""
-    from scenarios.seed_rows import rows
+    from scenarios.seed_rows import load_report_rows
 
-    slug_by_number = {f"{row.n:02}": row.slug for row in rows()}
+    slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
     names = [name.strip() for name in text.split(",") if name.strip()]
     if text and not names:
         raise UsageError("--only: expected a comma-separated list of incidents")
@@ -70,7 +70,7 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 )
 @click.option("--theme", default="", help="Color theme: a Textual theme, deuteranopia or tritanopia.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
-@RUNS
+@RUNS_OPTION
 def command(
     listing: bool,
     only: tuple[str, ...],
@@ -95,12 +95,12 @@ def command(
     if at > len(slugs):
         raise UsageError(f"--at {at}: expected 1 to {len(slugs)}, the length of the playlist")
     if listing:
-        _print_playlist(slugs, incident_duration_s, runs_dir(runs))
+        _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
         return GOOD
     if rehearse:
-        return _rehearse(slugs, runs_dir(runs))
+        return _rehearse(slugs, ensure_runs_dir(runs))
     if recorded:
-        _require_recorded_pairs(slugs, runs_dir(runs))
+        _require_recorded_pairs(slugs, ensure_runs_dir(runs))
     demo = DemoState(
         slugs,
         index=at - 1,
@@ -111,7 +111,9 @@ def command(
     )
     require_terminal()
     return asyncio.run(
-        _run_presentation(UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), runs_dir(runs), theme)
+        _run_presentation(
+            UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), ensure_runs_dir(runs), theme
+        )
     )
 
 
@@ -127,9 +129,9 @@ def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str,
 
 
 def _load_spec(slug: str) -> IncidentSpec:
-    from scenarios.catalog import load
+    from scenarios.catalog import load_incident
 
-    return load(slug).card
+    return load_incident(slug).spec
 
 
 def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs: Path) -> None:
@@ -161,7 +163,7 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
         failing = []
         try:
             for slug in slugs:
-                progress(f"{slug} …")
+                print_progress(f"{slug} …")
                 result = await rehearsal.rehearse(slug)
                 print(format_rehearsal(result, runs), flush=True)
                 if not result.succeeded:
@@ -181,7 +183,7 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
 def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
     specs = [_load_spec(slug) for slug in slugs]
-    return tuple(spec.demo.headline if spec.demo is not None else spec.seed.task for spec in specs)
+    return tuple(spec.demo.headline if spec.demo is not None else spec.report.task for spec in specs)
 
 
 def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:

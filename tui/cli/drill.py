@@ -17,7 +17,14 @@ from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
-from tui.cli.incident_options import OPTIONAL_SLUG, print_result, probe_backends, progress, run_options, runs_dir
+from tui.cli.incident_options import (
+    OPTIONAL_SLUG_ARGUMENT,
+    ensure_runs_dir,
+    print_progress,
+    print_result,
+    probe_backends,
+    run_options,
+)
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home, effects_home
 from tui.modes.incidents.time_scale import measure_scale, measure_uncapped_scale
@@ -62,7 +69,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 
 
 @click.command("drill", epilog=EPILOG)
-@OPTIONAL_SLUG
+@OPTIONAL_SLUG_ARGUMENT
 @click.option(
     "--random", "any_incident", is_flag=True, help="Choose any incident, even one that is not due for practice."
 )
@@ -143,7 +150,7 @@ def command(
     requested_seed = seed
     seed = choose_seed(seed)
     spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab)
-    runs_path = runs_dir(runs)
+    runs_path = ensure_runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
     actions = _read_actions(script, spec, plan) if script else ()
     urls: dict[str, tuple[str, ...]] = {}
@@ -156,8 +163,8 @@ def command(
         spec, level, batches or 0, seed, scale, urls, runs_path, drills_home(), effects_home(), blind, resumed
     )
     if interactive and not lines and _supports_full_screen():
-        return _drill_on_screen(options)
-    return _drill_in_lines(options, plan, actions, interactive=interactive, as_json=as_json)
+        return _run_full_screen_drill(options)
+    return _run_text_drill(options, plan, actions, interactive=interactive, as_json=as_json)
 
 
 def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
@@ -175,11 +182,11 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
             )
     actions = parse_drill_script(text, name, spec, plan.choices)
     if not actions:
-        progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
+        print_progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
     return actions
 
 
-def _drill_in_lines(
+def _run_text_drill(
     options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, interactive: bool, as_json: bool
 ) -> int:
     """Run the drill without the full-screen console, save it, print the report and return the exit code.
@@ -191,16 +198,16 @@ def _drill_in_lines(
     from scenarios.drill.history import score_and_save
     from tui.cli.drill_report import build_drill_json, format_drill_report
 
-    spec = options.card
+    spec = options.spec
     checkpoint = options.checkpoint
     began_s = time.monotonic()
     title = "drill" if options.blind else spec.slug
-    progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
+    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
     session = create_session(
         spec,
         plan,
         actions,
-        options.runs,
+        options.runs_dir,
         options.scale,
         options.backends,
         lambda text: _print_event(time.monotonic() - began_s, text),
@@ -210,9 +217,9 @@ def _drill_in_lines(
     if checkpoint is not None:
         session.resume(checkpoint)
         began_s -= checkpoint.log.duration_s
-    with checkpointing(options.kept, session, spec, blind=options.blind, resumed=checkpoint):
+    with checkpointing(options.history_dir, session, spec, blind=options.blind, resumed=checkpoint):
         log = asyncio.run(_run_in_text_mode(session, spec, plan, interactive=interactive))
-    drill = score_and_save(log, spec, options.kept, blind=options.blind)
+    drill = score_and_save(log, spec, options.history_dir, blind=options.blind)
     print_result(build_drill_json(drill), lambda: format_drill_report(spec, drill), as_json=as_json)
     return _exit_code(drill)
 
@@ -234,7 +241,7 @@ def _exit_code(drill: SavedDrill) -> int:
     return GOOD if drill.succeeded else VIOLATION
 
 
-def _drill_on_screen(options: DrillOptions) -> int:
+def _run_full_screen_drill(options: DrillOptions) -> int:
     """Run the drill in the full-screen console, then print the report and return the exit code."""
     from tui.cli.dashboard import require_terminal
     from tui.cli.drill_report import format_drill_report
@@ -247,9 +254,9 @@ def _drill_on_screen(options: DrillOptions) -> int:
     if asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, lab=False))):
         return INTERRUPTED
     if drill.last_saved is None:
-        progress("drill not scored: you quit before it finished")
+        print_progress("drill not scored: you quit before it finished")
         return UNKNOWN
-    print(format_drill_report(options.card, drill.last_saved))
+    print(format_drill_report(options.spec, drill.last_saved))
     return _exit_code(drill.last_saved)
 
 
@@ -303,18 +310,18 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if interactive:
         session.interactive = True
-        print(wrap_labelled(f"Service objective: {spec.seed.task}."))
+        print(wrap_labelled(f"Service objective: {spec.report.task}."))
         print("You are on call. Study the baseline until you are paged.")
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
         if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
             for alert in session.alerts[-1:]:
-                _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.says}")
+                _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.message}")
             print(f"  {session.progress}", flush=True)
         watcher.start()
     try:
         async with serve_drill(session, spec, plan) as server:
             log = await session.run()
-            server.end(f"drill finished; root cause: {plan.right}")
+            server.end(f"drill finished; root cause: {plan.root_cause}")
             return log
     finally:
         if interactive:
@@ -335,7 +342,7 @@ def _execute_command(line: str, session: DrillSession, spec: IncidentSpec, plan:
         return [f"  {session.progress}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
     action = parse_action(line, spec, plan.choices)
     result = session.perform(action)
-    if action.verb == Verb.RESOLVE and not any(record.deed.verb == Verb.NOTE for record in session.actions):
+    if action.verb == Verb.RESOLVE and not any(record.action.verb == Verb.NOTE for record in session.actions):
         return ["  Before the debrief, type `note TEXT` to summarize the root cause and your evidence."]
     return [f"  {result}"] if action.verb == Verb.STATUS else []
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform import controlling_terminal
 from cluster.text.plaintext import mask_controls
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
 from scenarios.drill.checkpoints import claim_checkpoint
 from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
@@ -19,7 +19,7 @@ from scenarios.drill.invitation import Invitation, list_invitations, publish_inv
 from scenarios.drill.selection import seed_for
 from tui.cli.drill_choice import DEFAULT_LEVEL
 from tui.cli.exits import GOOD
-from tui.cli.incident_options import progress
+from tui.cli.incident_options import print_progress
 from tui.cli.input_lines import InputLines
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home
@@ -40,7 +40,7 @@ def join_drill(role: Role, seed: int | None) -> int:
     if not matching:
         raise UsageError(f"no running drill has seed {seed} (running: {_describe_drills(drills)})")
     if len(matching) > 1:
-        progress(
+        print_progress(
             f"{len(matching)} drills are running; joining the newest. "
             f"Use --seed to choose another: {_describe_drills(matching)}"
         )
@@ -58,7 +58,7 @@ def _terminal_of(pid: int) -> str:
 
 def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     """Wait for a trainee, then join as the instructor. The invitation hides the incident: it holds only a seed."""
-    load(slug)
+    load_incident(slug)
     seed = seed_for(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
     remote_hint = f"On another machine:\n  faultline drill --seed {seed}{options}"

@@ -43,12 +43,12 @@ def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
         f"  batches    {' '.join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches)}",
         f"  impact     {describe_impact(log, score, spec.drill)}",
         f"  evidence   {describe_evidence(log)}",
-        f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.right else ''}",
+        f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.is_diagnosis_correct else ''}",
     ]
-    if not score.right:
+    if not score.is_diagnosis_correct:
         reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
         lines += [f"  ruled out  {reason}"] if reason else []
-        lines.append(f"  root cause {log.plan.right}")
+        lines.append(f"  root cause {log.plan.root_cause}")
     lines += _change_and_fix_lines(log)
     lines.append(
         f"  times      page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
@@ -72,8 +72,8 @@ def _change_and_fix_lines(log: DrillLog) -> Iterator[str]:
         detail = f": {served_note}" if served_note else ""
         isolated_rating = f" ({rating.text}{detail})" if rating else ""
         yield f"  changed    {listed(change.settings)}: {change.description}{isolated_rating}"
-    if measured is not None and measured.cure:
-        yield f"  fix        {listed(measured.cure)} (minimal fix)"
+    if measured is not None and measured.minimal_fix:
+        yield f"  fix        {listed(measured.minimal_fix)} (minimal fix)"
 
 
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
@@ -83,7 +83,7 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
         {**change._asdict(), "does": rating.json_value if rating else "", "why": served_note}
         for change, rating, served_note in _rate_mitigations(drill.log, measured)
     ]
-    return {**asdict(drill), "changed": changed, "cure": measured.cure if measured is not None else ()}
+    return {**asdict(drill), "changed": changed, "cure": measured.minimal_fix if measured is not None else ()}
 
 
 def _load_measured_effects(slug: str) -> Effects | None:
@@ -99,7 +99,10 @@ def _warn_once(text: str) -> None:
 def _rate_mitigations(log: DrillLog, measured: Effects | None) -> list[tuple[ObservedEffect, Rating | None, str]]:
     """Return each mitigation with its rating in isolation and a note on the requests served, where those are known."""
     ratings = (
-        {change.settings: (measured.classify(change), measured.describe_served(change)) for change in measured.alone}
+        {
+            change.settings: (measured.classify(change), measured.describe_served(change))
+            for change in measured.single_settings
+        }
         if measured is not None
         else {}
     )

@@ -13,7 +13,7 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, USAGE, print_error
-from tui.cli.incident_options import JSON, print_result
+from tui.cli.incident_options import JSON_OPTION, print_result
 from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import columns
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 @click.option(
     "--postmortem", "postmortem", is_flag=True, help="Print a draft post-mortem of the latest drill, in Markdown."
 )
-@JSON
+@JSON_OPTION
 def command(files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, as_json: bool) -> int:
     """List past drills and their scores, or compare saved drills.
 

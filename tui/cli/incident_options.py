@@ -32,21 +32,21 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
     """Resolve an incident's number or name, such as `split brain scheduler`, to its slug."""
-    from scenarios.seed_rows import rows
+    from scenarios.seed_rows import load_report_rows
 
     if not words:
         return ""
-    slug_by_number = {f"{row.n:02}": row.slug for row in rows()}
+    slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
     text = " ".join(words)
     return slug_by_number.get(text.zfill(2)) or corrected_spelling(text, slug_by_number.values())
 
 
 SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
-SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
-OPTIONAL_SLUG = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # "" if omitted
-JSON = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+SLUG_ARGUMENT = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
+OPTIONAL_SLUG_ARGUMENT = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # "" if omitted
+JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 _RUNS_HELP = "Directory for run records. Old runs are deleted beyond 200 runs or 1 GiB, unless they are in use."
-RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
+RUNS_OPTION = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
 _BACKENDS_HELP = (
     "Use an external server: redis=redis://USER:PASSWORD@HOST:PORT/0, mqtt=mqtt://…, "
     "kv=etcd://HOST:PORT,HOST:PORT. For TLS: rediss://, mqtts://, "
@@ -60,8 +60,8 @@ _OPTIONS = (
         help="Multiply all durations by this factor.  [default: 1, higher on a busy machine]",
     ),
     click.option("--backend", "backends", multiple=True, metavar="NAME=URL", help=_BACKENDS_HELP),
-    RUNS,
-    JSON,
+    RUNS_OPTION,
+    JSON_OPTION,
 )
 
 
@@ -84,7 +84,7 @@ def run_options(command: F) -> F:
     return command
 
 
-def runs_dir(requested: str) -> Path:
+def ensure_runs_dir(requested: str) -> Path:
     """Create and return the directory for run records: `requested`, or the default in the user's state directory."""
     from cluster.processes.rundir import absolute
 
@@ -102,9 +102,9 @@ def parse_backends(texts: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[
         name, equals, urls = text.strip().strip("\"'").partition("=")
         name = name.strip().lower()
         if not equals or not name.isalnum():  # do not echo the value: it may contain a password
-            raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(spec.backend) or 'none'}")
+            raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(spec.backends) or 'none'}")
         urls_by_name[name] = (*urls_by_name.get(name, ()), urls)
-    return check_urls(spec.backend, urls_by_name, spec.slug)
+    return check_urls(spec.backends, urls_by_name, spec.slug)
 
 
 def probe_backends(
@@ -121,10 +121,10 @@ def probe_backends(
     if scale is None:
         scale = float(measure_scale(spec.scenario.core_share))
         if scale > 1:
-            progress(f"{spec.slug}: {scale_notice(scale)}")
+            print_progress(f"{spec.slug}: {scale_notice(scale)}")
     usable = probe_external_servers(spec, checked, runs, scale) if checked else scale
     if usable != scale:
-        progress(
+        print_progress(
             f"{spec.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {usable:g}"
         )
     return checked, usable
@@ -141,7 +141,7 @@ def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
 
     for outcome in outcomes:
         for exit in outcome.unexpected_exits:
-            progress(f"{outcome.slug}: {variant_name(outcome.variant)}: {exit.description}")
+            print_progress(f"{outcome.slug}: {variant_name(outcome.variant)}: {exit.description}")
 
 
 def exit_code(verdict: str) -> int:
@@ -159,11 +159,11 @@ def comparison_exit_code(outcomes: Iterable[Any]) -> int:
 
 def pair_exit_code(pair: Pair) -> int:
     """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
-    if pair.good:
+    if pair.as_expected:
         return GOOD
-    return comparison_exit_code((pair.broken, pair.canonical)) or (VIOLATION if pair.same_faults else UNKNOWN)
+    return comparison_exit_code((pair.broken, pair.fixed)) or (VIOLATION if pair.same_faults else UNKNOWN)
 
 
-def progress(text: str) -> None:
+def print_progress(text: str) -> None:
     """Print a progress message to standard error."""
     click.echo(f"faultline: {text}", err=True)

@@ -10,15 +10,15 @@ import click
 from msgspec.structs import replace
 
 from tui.cli.incident_options import (
-    SLUG,
+    SLUG_ARGUMENT,
     SLUG_HELP,
     comparison_exit_code,
+    ensure_runs_dir,
     parse_backends,
+    print_progress,
     print_result,
     probe_backends,
-    progress,
     run_options,
-    runs_dir,
 )
 from tui.cli.run_in_series import run_autoscaled, run_one
 from tui.cli.user_paths import effects_home
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 @click.command("matrix", epilog=SLUG_HELP)
-@SLUG
+@SLUG_ARGUMENT
 @click.option(
     "--save",
     is_flag=True,
@@ -49,15 +49,15 @@ def command(
     incidents, it also runs every combination of the values of two related settings.
     """
     from scenarios.card.model import resolve_settings
-    from scenarios.catalog import load
+    from scenarios.catalog import load_incident
     from scenarios.records.outcome import variant_name
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
     from scenarios.verdict.matrix import build_row, build_table, format_matrix, name_of_run, plan_runs
 
-    incident = load(slug)
-    runs_path = runs_dir(runs)
-    spec = incident.card
+    incident = load_incident(slug)
+    runs_path = ensure_runs_dir(runs)
+    spec = incident.spec
     seed = choose_seed(seed)
     requested_backends = parse_backends(backends, spec)
     skip_reasons = {
@@ -73,7 +73,7 @@ def command(
     )
     rows: list[Row] = []
     for number, (label, variant, settings) in enumerate(plans, 1):
-        progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
+        print_progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
         rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), first=not rows)))
     skipped = {name_of_run(settings): why for settings, why in skip_reasons.items() if why}
     table = build_table(spec, rows)
@@ -101,31 +101,37 @@ def _measure_mitigations(
     def is_fix(settings: tuple[str, ...]) -> bool:
         label = " ".join(settings)
         if label not in measured:
-            progress(f"{spec.slug}: testing {label} as a fix …")
+            print_progress(f"{spec.slug}: testing {label} as a fix …")
             measured[label] = e.measure_run(
                 spec, settings, run_incident(replace(options, settings=settings), first=False)
             )
         return measured[label].is_fix
 
     # A staged setting configures the failure rather than the service, so it is not a mitigation.
-    adjustable = {setting.name for setting in spec.toggle if not setting.staged}
+    adjustable = {setting.name for setting in spec.settings if not setting.configures_failure}
     single_changes = tuple(
         item
         for item in measured.values()
         if len(item.settings) == 1 and item.settings[0].partition("=")[0] in adjustable
     )
     unmitigated = e.measure_run(spec, (), rows[0].outcome)
-    progress(f"{spec.slug}: repeating the broken run to measure variation …")
+    print_progress(f"{spec.slug}: repeating the broken run to measure variation …")
     repeats = [run_incident(options, first=False)]
     if repeats[0].violations.count != unmitigated.violations:
         repeats += [run_incident(options, first=False) for _ in range(2)]
     repeat_counts = tuple(outcome.violations.count for outcome in repeats if outcome.verdict == unmitigated.verdict)
     minimal_fix = e.find_minimal_fix(e.fixed_settings(spec), is_fix)
     effects = e.Effects(
-        e.FORMAT, spec.slug, options.seed or 0, unmitigated, single_changes, minimal_fix, again=repeat_counts
+        e.FORMAT,
+        spec.slug,
+        options.seed or 0,
+        unmitigated,
+        single_changes,
+        minimal_fix,
+        repeat_violations=repeat_counts,
     )
-    if effects.cure:
-        combinations = ((item, (*effects.cure, item)) for item in effects.neutral_settings)
+    if effects.minimal_fix:
+        combinations = ((item, (*effects.minimal_fix, item)) for item in effects.neutral_settings)
         effects = replace(
             effects, harmless=tuple(item for item, both in combinations if are_compatible(spec, both) and is_fix(both))
         )
@@ -137,4 +143,4 @@ def _measure_mitigations(
 def _minimal_fix_text(effects: Effects) -> str:
     home = effects_home()
     location = f" Saved to {home / effects.slug}.json." if home is not None else ""
-    return f"\n\nMinimal fix: {listed(effects.cure) or 'none found'}.{location}"
+    return f"\n\nMinimal fix: {listed(effects.minimal_fix) or 'none found'}.{location}"

@@ -9,25 +9,25 @@ import click
 
 from tui.cli.exits import GOOD, VIOLATION
 from tui.cli.incident_options import (
-    SLUG,
+    SLUG_ARGUMENT,
     SLUG_HELP,
     comparison_exit_code,
+    ensure_runs_dir,
     parse_backends,
+    print_progress,
     print_result,
     probe_backends,
-    progress,
     run_options,
-    runs_dir,
 )
 from tui.cli.run_in_series import run_autoscaled, run_one
 from tui.cli.wrapping import wrap_report
 
 if TYPE_CHECKING:
-    from scenarios.verdict.report import Case
+    from scenarios.verdict.report import CaseResult
 
 
 @click.command("meta", epilog=SLUG_HELP)
-@SLUG
+@SLUG_ARGUMENT
 @run_options
 def command(
     slug: str, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool
@@ -38,18 +38,18 @@ def command(
     predicts.
     """
     from scenarios.card.model import resolve_settings
-    from scenarios.catalog import load
+    from scenarios.catalog import load_incident
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
     from scenarios.verdict.report import check_case, format_cases
 
-    incident = load(slug)
-    runs_path = runs_dir(runs)
-    spec = incident.card
-    requested_backends = parse_backends(backends, incident.card)
+    incident = load_incident(slug)
+    runs_path = ensure_runs_dir(runs)
+    spec = incident.spec
+    requested_backends = parse_backends(backends, incident.spec)
     planned_cases = [
         (case_spec, tuple(f"{name}={value}" for name, value in case_spec.overrides.items()))
-        for case_spec in incident.play.METAMORPHIC
+        for case_spec in incident.workload_module.METAMORPHIC
     ]
     resolved_settings = {
         case_spec.name: resolve_settings(spec, case_spec.base, settings) for case_spec, settings in planned_cases
@@ -64,12 +64,12 @@ def command(
     run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
     urls, scale = probe_backends(backends, spec, runnable or [spec.variant_settings("broken")], scale)
     seed = choose_seed(seed)
-    cases: list[Case] = []
+    cases: list[CaseResult] = []
     for case_spec, settings in planned_cases:
         if case_spec.name in skipped:
-            progress(f"{slug}: {case_spec.name}: skipped: {skipped[case_spec.name]}")
+            print_progress(f"{slug}: {case_spec.name}: skipped: {skipped[case_spec.name]}")
             continue
-        progress(f"{slug}: {case_spec.name} …")
+        print_progress(f"{slug}: {case_spec.name} …")
         cases.append(
             check_case(
                 case_spec, run_incident(RunOptions(case_spec.base, settings, seed, scale, urls), first=not cases)
@@ -77,6 +77,6 @@ def command(
         )
     document = {"slug": slug, "seed": seed, "cases": cases, "left_out": skipped}
     print_result(document, lambda: wrap_report(format_cases(cases)), as_json=as_json)
-    if all(case.good for case in cases):
+    if all(case.as_expected for case in cases):
         return GOOD
     return comparison_exit_code(case.outcome for case in cases) or VIOLATION

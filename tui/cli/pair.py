@@ -9,15 +9,15 @@ import click
 
 from cluster.core.errors import FaultlineError
 from tui.cli.incident_options import (
-    SLUG,
+    SLUG_ARGUMENT,
     SLUG_HELP,
+    ensure_runs_dir,
     pair_exit_code,
+    print_progress,
     print_result,
     probe_backends,
-    progress,
     report_unexpected_exits,
     run_options,
-    runs_dir,
 )
 from tui.cli.run_in_series import run_one
 from tui.cli.wrapping import columns, wrap_report
@@ -32,7 +32,7 @@ VARIANTS = ("broken", "canonical")
 
 
 @click.command("pair", epilog=SLUG_HELP)
-@SLUG
+@SLUG_ARGUMENT
 @run_options
 def command(
     slug: str, seed: int | None, scale: float | None, backends: tuple[str, ...], runs: str, as_json: bool
@@ -41,22 +41,22 @@ def command(
 
     The exit code is 0 if the broken run fails and the fixed run passes.
     """
-    from scenarios.catalog import load
+    from scenarios.catalog import load_incident
     from scenarios.records.outcome import variant_name
     from scenarios.run.runner import RunOptions, choose_seed
     from scenarios.verdict.report import compare_pair, format_pair
     from tui.modes.incidents.panes.differences import render_plain_text
 
-    incident = load(slug)
-    runs_path = runs_dir(runs)
-    urls, scale = probe_backends(backends, incident.card, map(incident.card.variant_settings, VARIANTS), scale)
+    incident = load_incident(slug)
+    runs_path = ensure_runs_dir(runs)
+    urls, scale = probe_backends(backends, incident.spec, map(incident.spec.variant_settings, VARIANTS), scale)
     seed = choose_seed(seed)
     outcomes: list[Outcome] = []
     for variant in VARIANTS:
-        progress(f"{slug}: {variant_name(variant)} …")
+        print_progress(f"{slug}: {variant_name(variant)} …")
         outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), runs_path, first=not outcomes))
-    pair = compare_pair(incident.card, *outcomes)
-    differing = _differences(incident.card, outcomes)
+    pair = compare_pair(incident.spec, *outcomes)
+    differing = _differences(incident.spec, outcomes)
 
     def format_text() -> str:
         compared = (
@@ -64,12 +64,14 @@ def command(
             if differing is not None
             else []
         )
-        drill = incident.card.drill
-        lesson = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if pair.good else []
+        drill = incident.spec.drill
+        lesson = (
+            ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if pair.as_expected else []
+        )
         return "\n".join([wrap_report(format_pair(pair)), *compared, *map(wrap_report, lesson)])
 
-    if not pair.good and (why := overload_warning(scale, incident.card.scenario.core_share)):
-        progress(f"{slug}: {why}")
+    if not pair.as_expected and (why := overload_warning(scale, incident.spec.scenario.core_share)):
+        print_progress(f"{slug}: {why}")
     print_result(
         {**{name: getattr(pair, name) for name in pair.__struct_fields__}, "differences": differing},
         format_text,
@@ -85,15 +87,15 @@ def _differences(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | N
     from scenarios.drill.effects import load_minimal_fix
     from scenarios.watch.description import load_updates
     from scenarios.watch.differences import compare_runs
-    from scenarios.watch.fold import fold_all
+    from scenarios.watch.fold import apply_updates
     from scenarios.watch.run_view import RunView
 
     if any(outcome.verdict == "ERROR" for outcome in outcomes):
         return None
     try:
         broken, fixed = (
-            fold_all(RunView(outcome=outcome), load_updates(spec, Path(outcome.run_dir))) for outcome in outcomes
+            apply_updates(RunView(outcome=outcome), load_updates(spec, Path(outcome.run_dir))) for outcome in outcomes
         )
     except FaultlineError:  # a run directory has been removed
         return None
-    return compare_runs(broken, fixed, load_minimal_fix(spec.scenario.slug, progress))
+    return compare_runs(broken, fixed, load_minimal_fix(spec.scenario.slug, print_progress))

@@ -14,12 +14,12 @@ from pathlib import Path
 
 import msgspec
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.report import compare_pair
 from scenarios.verdict.verdicts import last_good_pair
 from tui.modes.demo.panes.impact import recording_label
-from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import SIDES, IncidentView
 
 LONG_WAIT_S = 10.0  # the report suggests how to fill a wait that is longer than this
@@ -51,7 +51,7 @@ class Rehearsal:
 
     def __init__(self, runs: Path) -> None:
         self._view_changed = asyncio.Event()
-        self._runs = IncidentRuns(runs, self._on_view_change, lambda _text, _bad: None, Settings())
+        self._runs = IncidentRuns(runs, self._on_view_change, lambda _text, _bad: None, RunDefaults())
 
     def _on_view_change(self, _view: IncidentView) -> None:
         self._view_changed.set()
@@ -63,7 +63,7 @@ class Rehearsal:
         """Run the broken and then the fixed variant of one incident, and measure the waits."""
         await self._runs.stop()  # discard any run whose workload is still held
         began_s = time.monotonic()
-        self._runs.turn_to(slug)
+        self._runs.select(slug)
         async with asyncio.TaskGroup() as tasks:
             running = tasks.create_task(self._runs.run(slug, SIDES, hold_workload=True))
             running.add_done_callback(lambda _: self._view_changed.set())
@@ -86,24 +86,31 @@ class Rehearsal:
         run = self._runs.view.runs.get(side)
         return (
             run is not None
-            and (run.phase == "waiting" or run.over)
+            and (run.phase == "waiting" or run.is_over)
             and not self._runs.view.is_from_earlier_session(side)
         )
 
     def _is_finished(self, side: str) -> bool:
         run = self._runs.view.runs.get(side)
-        return run is not None and run.over
+        return run is not None and run.is_over
 
     def _result(self, slug: str, startup_s: float, gap_s: float, elapsed_s: float) -> RehearsalResult:
         runs = self._runs.view.runs
         outcomes = [runs[side].outcome for side in SIDES if side in runs]
         verdicts = {side: _verdict(runs[side].outcome if side in runs else None) for side in SIDES}
         failure = next(
-            (f"{variant_name(side)}: {runs[side].lost}" for side in SIDES if side in runs and runs[side].lost), ""
+            (
+                f"{variant_name(side)}: {runs[side].lost_reason}"
+                for side in SIDES
+                if side in runs and runs[side].lost_reason
+            ),
+            "",
         )
         broken, fixed = outcomes if len(outcomes) == len(SIDES) else (None, None)
-        pair = compare_pair(load(slug).card, broken, fixed) if broken is not None and fixed is not None else None
-        succeeded, problem = (pair.good, pair.why) if pair is not None else (False, "")
+        pair = (
+            compare_pair(load_incident(slug).spec, broken, fixed) if broken is not None and fixed is not None else None
+        )
+        succeeded, problem = (pair.as_expected, pair.why) if pair is not None else (False, "")
         return RehearsalResult(slug, succeeded, verdicts, startup_s, gap_s, elapsed_s, failure or problem)
 
 

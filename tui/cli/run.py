@@ -6,22 +6,22 @@ import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from tui.cli.incident_options import (
-    SLUG,
+    SLUG_ARGUMENT,
     SLUG_HELP,
     VariantChoice,
+    ensure_runs_dir,
     exit_code,
+    print_progress,
     print_result,
     probe_backends,
-    progress,
     report_unexpected_exits,
     run_options,
-    runs_dir,
 )
 from tui.cli.wrapping import wrap_report
 
 
 @click.command("run", epilog=SLUG_HELP)
-@SLUG
+@SLUG_ARGUMENT
 @click.option("--variant", type=VariantChoice(), default="broken", show_default=True, help="The variant to run.")
 @click.option(
     "--set", "settings", multiple=True, metavar="SETTING=VALUE", help="Override a setting of the variant (repeatable)."
@@ -62,29 +62,29 @@ def command(
     """
     from scenarios.card.backends import needed_backends
     from scenarios.card.model import resolve_settings
-    from scenarios.catalog import load
+    from scenarios.catalog import load_incident
     from scenarios.records.outcome import outcome_without_run, variant_name
     from scenarios.run.runner import RunOptions, run
     from scenarios.verdict.report import format_run
 
     _check_output_options(watch=watch, lines=lines, as_json=as_json, without=without)
-    incident = load(slug)
+    incident = load_incident(slug)
     if exact:
         if scale not in (None, 1.0):
             raise UsageError("--exact cannot be combined with --scale")
-        scale = incident.card.scenario.exact_scale
+        scale = incident.spec.scenario.exact_scale
         if not as_json:
-            duration_s = incident.card.scenario.duration_s * scale
-            progress(f"{slug}: with the original timing, the run takes up to {duration_s:.0f} s")
-    resolved_settings = resolve_settings(incident.card, variant, settings)  # reject invalid settings first
+            duration_s = incident.spec.scenario.duration_s * scale
+            print_progress(f"{slug}: with the original timing, the run takes up to {duration_s:.0f} s")
+    resolved_settings = resolve_settings(incident.spec, variant, settings)  # reject invalid settings first
     # The dashboard can also run the other variant.
     settings_per_run = (
-        [resolved_settings, *map(incident.card.variant_settings, ("broken", "canonical"))]
+        [resolved_settings, *map(incident.spec.variant_settings, ("broken", "canonical"))]
         if watch
         else [resolved_settings]
     )
     try:
-        urls, scale = probe_backends(backends, incident.card, settings_per_run, scale)
+        urls, scale = probe_backends(backends, incident.spec, settings_per_run, scale)
     except EnvironmentFailed as error:
         if not as_json:
             raise
@@ -96,19 +96,19 @@ def command(
         )
         return exit_code("ERROR")
     options = RunOptions(variant, settings, seed, scale, urls, without)
-    for unused in options.backends.keys() - needed_backends(incident.card.backend, resolved_settings).keys():
-        progress(f"{slug}: --backend {unused} is not used with these settings")
+    for unused in options.backends.keys() - needed_backends(incident.spec.backends, resolved_settings).keys():
+        print_progress(f"{slug}: --backend {unused} is not used with these settings")
     if watch:
         from tui.cli.watch import watch_run
 
-        return watch_run(slug, options, runs_dir(runs), theme=theme, ascii_only=ascii_only)
+        return watch_run(slug, options, ensure_runs_dir(runs), theme=theme, ascii_only=ascii_only)
     if lines:
         from tui.cli.run_lines import run_with_announcements
 
-        return run_with_announcements(slug, options, runs_dir(runs))
+        return run_with_announcements(slug, options, ensure_runs_dir(runs))
     if not as_json:
-        progress(f"{slug}: {variant_name(variant)} …")
-    outcome = run(incident, options, runs_dir(runs))
+        print_progress(f"{slug}: {variant_name(variant)} …")
+    outcome = run(incident, options, ensure_runs_dir(runs))
     print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
     if as_json:
         report_unexpected_exits([outcome])

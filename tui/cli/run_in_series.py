@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from tui.cli.incident_options import progress
+from tui.cli.incident_options import print_progress
 from tui.modes.incidents.time_scale import measure_scale, retry_scale, scale_notice
 
 if TYPE_CHECKING:
@@ -32,9 +32,9 @@ def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool)
     except EnvironmentFailed as error:
         if first:  # no verdict is lost, and the later runs would fail the same way
             raise
-        resolved_settings = resolve_settings(incident.card, options.variant, options.settings)
+        resolved_settings = resolve_settings(incident.spec, options.variant, options.settings)
         return outcome_without_run(
-            incident.card.slug, options.variant, resolved_settings, options.seed or 0, options.scale, str(error)
+            incident.spec.slug, options.variant, resolved_settings, options.seed or 0, options.scale, str(error)
         )
 
 
@@ -45,19 +45,19 @@ def run_autoscaled(incident: Incident, options: RunOptions, runs: Path, *, first
     """
     from scenarios.records import Records
 
-    slug = incident.card.slug
-    required_scale = float(measure_scale(incident.card.scenario.core_share))
+    slug = incident.spec.slug
+    required_scale = float(measure_scale(incident.spec.scenario.core_share))
     if required_scale > options.scale:
-        progress(f"{slug}: {scale_notice(required_scale)}")
+        print_progress(f"{slug}: {scale_notice(required_scale)}")
         options = replace(options, scale=required_scale)
     outcome = run_one(incident, options, runs, first=first)
     if (
         outcome.verdict != "VACUOUS"
         or retry_scale(options.scale) <= options.scale
-        or Records(Path(outcome.run_dir)).all_done()
+        or Records(Path(outcome.run_dir)).all_clients_finished()
     ):
         return outcome
-    progress(
+    print_progress(
         f"{slug}: the run ended before its workload finished; retrying with --scale {retry_scale(options.scale):g}"
     )
     return run_one(incident, replace(options, scale=retry_scale(options.scale)), runs, first=False)

@@ -10,7 +10,7 @@ from scenarios.watch.run_view import RunView, is_window_open
 from tui.cli.lines import print_line
 from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.panes.narrator import describe_progress
-from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes.plain_text import plain
 
@@ -25,7 +25,7 @@ class RunAnnouncer:
     def on_view_change(self, view: IncidentView) -> None:
         """Print a sentence if the run's state has changed since the previous one."""
         run = view.runs.get(self._side)
-        if run is None or self._side not in view.going or run.opened is None:
+        if run is None or self._side not in view.running_sides or run.description is None:
             return
         state = _announced_state(run)
         if state != self._announced_state:
@@ -35,7 +35,12 @@ class RunAnnouncer:
 
 
 def _announced_state(run: RunView) -> tuple[object, ...]:
-    return run.phase, bool(run.went_ns), tuple(bool(fault.ended_ns) for fault in run.faults), is_window_open(run)
+    return (
+        run.phase,
+        bool(run.workload_start_ns),
+        tuple(bool(fault.ended_ns) for fault in run.faults),
+        is_window_open(run),
+    )
 
 
 def run_with_announcements(slug: str, options: RunOptions, runs: Path) -> int:
@@ -49,10 +54,10 @@ async def _run(slug: str, options: RunOptions, runs: Path) -> int:
         runs,
         announcer.on_view_change,
         lambda text, is_error: print_line(plain(text)),
-        Settings(options.seed, options.scale, options.backends),
+        RunDefaults(options.seed, options.scale, options.backends),
     )
     try:
-        await incident_runs.look(slug)
+        await incident_runs.select_and_load(slug)
         for assignment in options.settings:
             name, _, value = assignment.partition("=")
             incident_runs.override_setting(slug, options.variant, name, value)

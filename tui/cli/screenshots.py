@@ -115,22 +115,22 @@ async def _capture_drill(runs: Path, out: Path) -> None:
 
     shot = DRILL_SHOT
     options = DrillOptions(
-        card=load_drill_spec(shot.slug, shot.seed),
+        spec=load_drill_spec(shot.slug, shot.seed),
         level=shot.level,
         batches=DRILL_BATCHES,
         seed=shot.seed,
         scale=1.0,
         backends={},
-        runs=runs,
-        kept=None,
-        effects=None,
+        runs_dir=runs,
+        history_dir=None,
+        effects_dir=None,
         blind=True,
     )
     drill = DrillRun(options)
     _print_progress(f"running a drill of {shot.slug} until it pages")
     screenshot = None
     async with asyncio.TaskGroup() as tasks:
-        running = tasks.create_task(drill.play())
+        running = tasks.create_task(drill.run())
         # "strained" means that the host was too busy for the batch.
         while not running.done() and not any(batch.state in ("harmed", "strained") for batch in drill.view.batches):
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
@@ -162,13 +162,13 @@ async def _capture_debugger(out: Path) -> None:
 
 async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     """Load a saved pair of runs, or run a new one. Raise `EnvironmentFailed` unless the verdicts are FAIL and PASS."""
-    from tui.modes.incidents.runs import IncidentRuns, Settings
+    from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
     incident_runs = IncidentRuns(
-        runs, lambda view: None, lambda text, bad: _print_progress(text), Settings(seed=shot.seed, scale=1.0)
+        runs, lambda view: None, lambda text, bad: _print_progress(text), RunDefaults(seed=shot.seed, scale=1.0)
     )
-    await incident_runs.load()
-    await incident_runs.look(shot.slug)
+    await incident_runs.load_catalog()
+    await incident_runs.select_and_load(shot.slug)
     if incident_runs.view.runs.keys() != set(SIDES):
         _print_progress(f"running {shot.slug}, broken and fixed")
         await incident_runs.run(shot.slug, SIDES)

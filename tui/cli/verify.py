@@ -6,13 +6,13 @@ from pathlib import Path
 
 import click
 
-from tui.cli.incident_options import JSON, exit_code, print_result
+from tui.cli.incident_options import JSON_OPTION, exit_code, print_result
 from tui.cli.wrapping import wrap_report
 
 
 @click.command("verify")
 @click.argument("run_dir", type=click.Path(path_type=Path))
-@JSON
+@JSON_OPTION
 def command(run_dir: Path, as_json: bool) -> int:
     """Recheck a finished incident run from its raw records.
 

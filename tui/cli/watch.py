@@ -34,12 +34,12 @@ def watch_run(slug: str, options: RunOptions, runs: Path, *, theme: str, ascii_o
 
 def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     """Open a finished run from its records. Raise `UsageError`, before the UI starts, if it is not a run directory."""
-    from scenarios.records import Records, RecordsBroken
+    from scenarios.records import Records, RecordsDamaged
     from tui.cli.dashboard import require_terminal
 
     try:
         slug = Records(run_dir).params().slug
-    except RecordsBroken as broken:
+    except RecordsDamaged as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
     require_terminal()
     ui = UiState(screen="run", ascii=ascii_only, lab=False).updated(IncidentState(slug=slug))
@@ -63,12 +63,12 @@ async def _watch(slug: str, options: RunOptions, runs: Path, theme: str, ui: UiS
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
     from tui.cli.watch_summary import summarize_session
-    from tui.modes.incidents.runs import Settings
+    from tui.modes.incidents.runs import RunDefaults
 
     def begin(app: FaultlineApp) -> None:
         app.context.controller(IncidentsMode).watch(options.variant, options.settings, without=options.without)
 
-    defaults = Settings(options.seed, options.scale, options.backends)
+    defaults = RunDefaults(options.seed, options.scale, options.backends)
     session = IdleSession()
     app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, defaults)], begin))
     signalled = await run_app(app, session)

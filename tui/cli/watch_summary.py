@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from scenarios.catalog import entry
+from scenarios.catalog import find_entry
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN
 from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
-from tui.modes.incidents.runs import STOPPED_EARLY, build_incident_card
+from tui.modes.incidents.runs import STOPPED_EARLY, build_incident_details
 from tui.modes.incidents.view import SIDES
 
 
@@ -34,24 +34,24 @@ def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView])
                 comparison_exit_code([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict)
             )
         else:
-            stopped_early = run.lost in ("", STOPPED_EARLY)
+            stopped_early = run.lost_reason in ("", STOPPED_EARLY)
             lines.append(
                 f"{slug} · {variant_name(side)} · "
-                + ("no verdict: stopped early" if stopped_early else f"no verdict: {run.lost}")
+                + ("no verdict: stopped early" if stopped_early else f"no verdict: {run.lost_reason}")
             )
             codes.append(UNKNOWN if stopped_early else ENVIRONMENT)
     return lines, max(codes)
 
 
 def _summarize_pair(slug: str, broken: Outcome, fixed: Outcome) -> tuple[list[str], int]:
-    catalog_entry = entry(slug)
-    assert catalog_entry.card is not None, "an incident that ran has a spec"
-    if why_not_comparable := build_incident_card(catalog_entry).why_not_comparable(broken, fixed):
+    catalog_entry = find_entry(slug)
+    assert catalog_entry.spec is not None, "an incident that ran has a spec"
+    if why_not_comparable := build_incident_details(catalog_entry).why_not_comparable(broken, fixed):
         lines = [
             format_run(broken),
             format_run(fixed),
             f"✗ the two runs cannot be compared: {why_not_comparable}",
         ]
         return lines, comparison_exit_code((broken, fixed)) or UNKNOWN
-    pair = compare_pair(catalog_entry.card, broken, fixed)
+    pair = compare_pair(catalog_entry.spec, broken, fixed)
     return [format_pair(pair)], pair_exit_code(pair)

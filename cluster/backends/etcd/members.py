@@ -43,7 +43,7 @@ class Member:
             ("grpc.initial_reconnect_backoff_ms", 100),
             ("grpc.max_reconnect_backoff_ms", 1_000),
         )
-        secure = address.scheme == ETCD.secure
+        secure = address.scheme == ETCD.tls_scheme
         self.channel = (
             rpc.secure_channel(target, _tls_credentials(address.options), options)
             if secure

@@ -33,13 +33,13 @@ class Message(msgspec.Struct, frozen=True):
     topic: str
     payload: bytes
     qos: int
-    number: int
+    packet_id: int
 
 
 class MqttClient:
     """One MQTT session. If `persistent`, the broker keeps its subscriptions and queues messages while it is offline."""
 
-    def __init__(self, url: str, client_id: str, *, persistent: bool = False, acks_itself: bool = True) -> None:
+    def __init__(self, url: str, client_id: str, *, persistent: bool = False, auto_ack: bool = True) -> None:
         (broker,) = parse_urls(MQTT, url)
         bypass_proxy_for_loopback(broker.host)  # paho obeys mqtt_proxy if PySocks is installed
         self._client = Client(
@@ -50,10 +50,10 @@ class MqttClient:
             identifier=client_id,
             clean_session=not persistent,
             timeout=TIMEOUT_S,
-            tls_context=build_tls_context(**broker.options) if broker.scheme == MQTT.secure else None,
+            tls_context=build_tls_context(**broker.options) if broker.scheme == MQTT.tls_scheme else None,
         )
         # aiomqtt 2 has no manual acknowledgement option, but the underlying paho client has a public one.
-        self._client._client.manual_ack_set(not acks_itself)
+        self._client._client.manual_ack_set(not auto_ack)
 
     async def __aenter__(self) -> Self:
         """Connect to the broker. Raise `EnvironmentFailed` on failure."""
@@ -86,7 +86,7 @@ class MqttClient:
 
     def ack(self, message: Message) -> None:
         """Acknowledge a processed message. Has no effect with `auto_ack`."""
-        self._client._client.ack(message.number, message.qos)
+        self._client._client.ack(message.packet_id, message.qos)
 
 
 async def check(url: str) -> int:

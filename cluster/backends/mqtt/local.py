@@ -49,7 +49,7 @@ class MosquittoGroup(Group):
 
 def prepare(spec: GroupSpec, trace: Trace) -> MosquittoGroup:
     """Write each broker's configuration. Raise `EnvironmentFailed` if mosquitto is not installed."""
-    program = find()
+    program = find_mosquitto()
     if program is None:
         raise EnvironmentFailed("mosquitto not found: install it, pass --backend mqtt=mqtt://…, or omit --backend")
     servers = {name: Server(port, secrets.token_hex(16)) for name, port in zip(spec.names, spec.ports, strict=True)}
@@ -57,7 +57,7 @@ def prepare(spec: GroupSpec, trace: Trace) -> MosquittoGroup:
     return MosquittoGroup(servers, {name: (program, "-c", str(config)) for name, config in configs.items()})
 
 
-def find() -> str | None:
+def find_mosquitto() -> str | None:
     """Return the path of the mosquitto program, or None if it is not installed."""
     return shutil.which("mosquitto", path=os.pathsep.join((os.environ.get("PATH", ""), *_PATHS)))
 

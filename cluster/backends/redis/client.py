@@ -57,13 +57,13 @@ class RedisClient:
         if keys:
             await self._redis.delete(*keys)
 
-    async def left_ms(self, key: str) -> int:
+    async def ttl_ms(self, key: str) -> int:
         """Return the key's remaining TTL in milliseconds (PTTL): -1 if it never expires, -2 if it does not exist."""
         return await self._redis.pttl(key)
 
     # ---- replication --------------------------------------------------------------------------------------------
 
-    async def primary(self) -> bool:
+    async def is_primary(self) -> bool:
         """Return whether the server reports itself as a primary."""
         return cast(str, (await cast(Any, self._redis.role()))[0]) == "master"
 
@@ -71,7 +71,7 @@ class RedisClient:
         """Stop replicating and become a primary, keeping the current data."""
         await cast(Any, self._redis.replicaof("NO", "ONE"))
 
-    async def follow(self, host: str, port: int) -> None:
+    async def replicate_from(self, host: str, port: int) -> None:
         """Become a replica of the given server, discarding the current data."""
         await cast(Any, self._redis.replicaof(host, port))
 

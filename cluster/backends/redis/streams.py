@@ -74,12 +74,10 @@ class StreamClient:
             start = f"{since_ms}-{int(number) + 1}"
         return found
 
-    async def read(self, streams: tuple[str, ...], group: str, consumer: str, *, acknowledged: bool) -> list[Entry]:
+    async def read(self, streams: tuple[str, ...], group: str, consumer: str, *, auto_ack: bool) -> list[Entry]:
         """Wait for new entries (XREADGROUP). With `auto_ack` (NOACK), delivery counts as acknowledgement."""
         positions: dict[Any, Any] = dict.fromkeys(streams, ">")
-        response = await self._redis.xreadgroup(
-            group, consumer, positions, count=BATCH_SIZE, block=0, noack=acknowledged
-        )
+        response = await self._redis.xreadgroup(group, consumer, positions, count=BATCH_SIZE, block=0, noack=auto_ack)
         return [
             (_text(stream), _text(entry), fields[_FIELD])
             for stream, entries in _pairs(response)

@@ -39,7 +39,7 @@ async def main(process: Process) -> None:
     traffic = Traffic(process, [EDGE])
     callers = [caller for caller in args["callers"] if caller["kind"] == args["kind"]]
     pipelines = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in callers])
-    await process.go()
+    await process.wait_for_start()
     process.trace("callers.begin", kind=args["kind"], callers=len(callers))
     clock = asyncio.get_running_loop().time
     start_s = clock()

@@ -36,11 +36,11 @@ async def main(process: Process) -> None:
     args = process.args
 
     def current_settings() -> Settings:
-        width, _, depth = process.toggle("sketch").partition("x")
+        width, _, depth = process.setting("sketch").partition("x")
         return Settings(
             Shape(int(width), int(depth)),
-            process.toggle("update") == "conservative",
-            process.toggle("allowlist") == "exact",
+            process.setting("update") == "conservative",
+            process.setting("allowlist") == "exact",
         )
 
     limiter = SketchLimiter(
@@ -57,7 +57,7 @@ async def main(process: Process) -> None:
             process.trace(
                 "sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1)
             )
-            if process.toggle("overflow_monitor") == "on" and sketch.error_bound > ALARM_THRESHOLD and not alarmed:
+            if process.setting("overflow_monitor") == "on" and sketch.error_bound > ALARM_THRESHOLD and not alarmed:
                 alarmed = True
                 process.trace("sketch.alarm", total=sketch.total, error=round(sketch.error_bound, 1))
             await asyncio.sleep(args["look_ms"] / 1_000)

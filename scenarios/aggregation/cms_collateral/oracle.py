@@ -18,7 +18,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records, once_each
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
 
 CLIENTS = ("visitors", "partners", "abusers", "again")  # client processes; "again" is the visitors' second visit
 LIMIT = 100
@@ -28,9 +28,9 @@ VISITOR_REQUESTS_MAX = 20
 ALARM_THRESHOLD = LIMIT - VISITOR_REQUESTS_MAX
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that legitimate clients were admitted and that abusers were rate-limited."""
-    callers: dict[str, dict[str, Any]] = {caller["ip"]: caller for caller in records.truth()["workload"]}
+    callers: dict[str, dict[str, Any]] = {caller["ip"]: caller for caller in records.generated_input()["workload"]}
     histories = {client: records.history(client) for client in CLIENTS}
     history = [line for client in CLIENTS for line in histories[client]]
     sent_counts = _requests_by_caller(history)
@@ -54,10 +54,10 @@ def judge(records: Records, params: Params) -> Judgement:
         "the visitors returned after the partner traffic": _was_sent_after(histories["again"], histories["partners"])
         and sent_all_requests("visitor"),
         "10 abusers sent 400 requests each": sent_all_requests("abuser"),
-        "every admitted request reached the origin exactly once": once_each(history, origin_requests),
+        "every admitted request reached the origin exactly once": arrived_exactly_once(history, origin_requests),
     }
     fix_checks = {"every abuser was rate-limited": all(rejected_counts[ip] for ip in ips_by_kind["abuser"])}
-    if params.toggles["overflow_monitor"] == "on":
+    if params.settings["overflow_monitor"] == "on":
         fix_checks["the alarm fired when the error bound first exceeded 80"] = _alarmed_in_time(records)
     violations = (
         *_rejected_within_quota(rejections, callers),
@@ -69,8 +69,8 @@ def judge(records: Records, params: Params) -> Judgement:
     metrics["pages_refused"] = sum(rejected_counts[ip] for ip in ips_by_kind["visitor"])
     for line in records.trace("edge", "sketch.level")[-1:]:
         metrics |= {"counted": line["total"], "error_bound": line["error"], "fill_percent": round(100 * line["fill"])}
-    finished = {"all clients finished": records.all_done()}
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    finished = {"all clients finished": records.all_clients_finished()}
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 def _requests_by_caller(history: list[Line]) -> Counter[str]:

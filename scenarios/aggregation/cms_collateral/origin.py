@@ -22,5 +22,5 @@ async def main(process: Process) -> None:
         await ledger.append("served", user=args["user"], requests=args["requests"])
         return OK, {"served": len(args["requests"])}
 
-    await serve(process.socket_of(process.name), {"serve": handle_requests}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"serve": handle_requests}, process.tasks)
+    await process.serve_forever()

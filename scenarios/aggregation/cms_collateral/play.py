@@ -14,7 +14,7 @@ import random
 from typing import Any
 
 from scenarios.aggregation.cms_collateral.callers import ABUSER_IP_PREFIX, PARTNER_IP_PREFIX, visitor_ip
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
@@ -29,47 +29,47 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="more rows only",
         overrides={"sketch": "256x4"},
         expect="FAIL",
-        min_v=10,
+        min_violations=10,
         why=(
             "with four rows, a visitor more often has a counter that no heavy client shares, "
             "so fewer visitors are rejected, but some still are"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="more rows and conservative update",
         overrides={"sketch": "256x4", "update": "conservative"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "incrementing only the lowest counters reduces overcounting, "
             "so fewer visitors are rejected, but some still are"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="exact partner counters only",
         overrides={"allowlist": "exact"},
         expect="FAIL",
-        min_v=10,
+        min_violations=10,
         why=(
             "exact counters remove half of the sketch's load, "
             "but the remaining traffic still averages 83 requests per counter"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="wider sketch only",
         overrides={"sketch": "2048x4"},
         expect="PASS",
         why="the error bound falls to 60 requests, and no legitimate client is within 60 requests of its limit",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="monitoring only",
         overrides={"overflow_monitor": "on"},
         expect="FAIL",
-        min_v=100,
+        min_violations=100,
         why="the alert fires before partner traffic starts, but monitoring does not prevent any rejections",
     ),
 )

@@ -17,7 +17,7 @@ in Redis.
 from __future__ import annotations
 
 from scenarios.aggregation.hll_bad_merge.shard import KEY_TTL_MS, redis_key, trace_sketch
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.kit.sketch.hyperloglog import (
@@ -49,12 +49,12 @@ return {count, (string.gsub(data, '.', function(byte) return string.format('%02x
 async def main(process: Process) -> None:
     shards = [shard["shard"] for shard in process.args["shards"]]
     ledger = Ledger.open(process.ledger_path, process.tasks)
-    await process.go()
+    await process.wait_for_start()
     try:
-        if process.toggle("seed") == "redis":
+        if process.setting("seed") == "redis":
             users, sum_of_estimates = await _merge_in_redis(process, shards, []), 0  # per-shard estimates stay in Redis
         else:
-            responses = [await Caller(process.socket_of(shard)).call_until_answered("give") for shard in shards]
+            responses = [await RpcClient(process.socket_path(shard)).call_until_answered("give") for shard in shards]
             sketches = [from_bytes(response.body["sketch"]) for response in responses]
             sum_of_estimates = sum(sketch.estimate for sketch in sketches)
             users = await _merge(process, shards, sketches)
@@ -68,7 +68,7 @@ async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog
     """Merge the sketches as the `merge` setting specifies, and return the estimated number of users."""
     if not sketches:
         return 0
-    method = process.toggle("merge")
+    method = process.setting("merge")
     if method == "pfmerge":
         return await _merge_in_redis(process, shards, sketches)
     if method == "registers":
@@ -76,7 +76,7 @@ async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog
         for number, sketch in enumerate(sketches, 1):
             trace_sketch(process, f"shard {number}", sketch, len(merged.registers))
     else:
-        merged = merge_sketches(sketches, ask_seeds=method == "checked")
+        merged = merge_sketches(sketches, check_seeds=method == "checked")
     trace_sketch(process, "merged", merged)
     return merged.estimate
 

@@ -11,21 +11,22 @@ of them.
 
 from __future__ import annotations
 
-from scenarios.records import Evidence, Judgement, Params, Records
+from scenarios.records import Evidence, OracleResult, Records, RunParams
 
 SHARD_COUNT = 10
 MIN_USERS_PER_SHARD = 5_000
 MIN_REGISTERS = {"mixed": 1 << 13, "14": 1 << 14}  # registers in the smallest sketch, by `precision` setting
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that the published user count is within the error bound of the true count."""
     expected = {
-        shard["shard"]: range(shard["first"], shard["first"] + shard["users"]) for shard in records.truth()["workload"]
+        shard["shard"]: range(shard["first"], shard["first"] + shard["users"])
+        for shard in records.generated_input()["workload"]
     }
     history = records.history("users")
     # The merger starts after all users are counted.
-    merges = records.ledger("merger") if records.births("merger") else []
+    merges = records.ledger("merger") if records.start_times_ns("merger") else []
     batch_by_index = {line["index"]: line["value"] for line in history if line["type"] == "invoke"}
     counted: dict[str, set[int]] = {shard: set() for shard in expected}
     for line in history:
@@ -33,7 +34,7 @@ def judge(records: Records, params: Params) -> Judgement:
             counted[line["value"]["shard"]].update(batch_by_index[line["index"]]["users"])
     actual_users = len(set().union(*counted.values()))
     published = [line for line in merges if line["kind"] == "published"]
-    settings = params.toggles
+    settings = params.settings
     compatible = settings["seed"] != "per_shard" and settings["precision"] != "mixed"
     coverage = {
         "each of the 10 shards counted at least 5000 users": len(counted) == SHARD_COUNT
@@ -41,7 +42,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "the merge covered all 10 shards": [line["shards"] for line in merges] == [SHARD_COUNT],
     }
     finished = {
-        "all users were sent and counted": records.all_done()
+        "all users were sent and counted": records.all_clients_finished()
         and all({*shard_users} <= counted[shard] for shard, shard_users in expected.items())
     }
     fix_checks = {"a total was published, or the sketches were incompatible": bool(published) or not compatible}
@@ -56,4 +57,4 @@ def judge(records: Records, params: Params) -> Judgement:
         if abs(relative_error) > tolerance:
             text = f"published {line['users']} users, expected {actual_users} ({100 * relative_error:+.1f}%)"
             violations.append(Evidence("wrong_total", (line.where, "truth.json"), text, subjects=()))
-    return Judgement(tuple(violations), coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(tuple(violations), coverage, metrics, fixed=fix_checks, finished=finished)

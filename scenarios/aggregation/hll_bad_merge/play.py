@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 USERS_PER_SHARD = 6_000
 
@@ -28,26 +28,26 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="different seeds, no overlap",
         overrides={"precision": "14"},
         expect="PASS",
         why="each user is seen by only one shard and counted once, so different seeds do not affect the total",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="different seeds, each user on three shards",
         overrides={"precision": "14", "overlap": "3"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="each hash seed maps the same user to a different value, so the merge counts each user three times",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="different precisions, folded to the lower one",
         overrides={"seed": "common", "merge": "fold"},
         expect="PASS",
         why="folding a sketch gives the same result as counting with fewer registers from the start",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="two errors that cancel out",
         overrides={"overlap": "1.67"},
         expect="PASS",
@@ -56,26 +56,26 @@ METAMORPHIC = (
             "but two thirds of the users are counted twice; the total is correct by coincidence"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="merge that checks the headers",
         overrides={"merge": "checked"},
         expect="PASS",
         why="the merge job rejects incompatible sketches rather than publishing a wrong total",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="PFMERGE with different seeds",
         overrides={"precision": "14", "merge": "pfmerge", "overlap": "3"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="Redis does not store the seed in a sketch, so PFMERGE cannot detect the mismatch",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="PFMERGE with different precisions",
         overrides={"merge": "pfmerge"},
         expect="PASS",
         why="Redis rejects a sketch of a different length as an invalid HyperLogLog",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="users counted by Redis",
         base="canonical",
         overrides={"seed": "redis", "overlap": "3"},

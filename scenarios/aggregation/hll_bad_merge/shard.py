@@ -62,8 +62,8 @@ async def main(process: Process) -> None:
             await asyncio.sleep(args["look_ms"] / 1_000)
 
     process.tasks.create_task(trace_periodically())
-    await serve(process.socket_of(process.name), {"count": count, "give": export}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"count": count, "give": export}, process.tasks)
+    await process.serve_forever()
 
 
 async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:

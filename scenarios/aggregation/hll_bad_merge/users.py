@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import asyncio
 
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
 
 BATCH_SIZE = 500
@@ -35,8 +35,8 @@ async def main(process: Process) -> None:
         for start in range(0, max_users, BATCH_SIZE)
         for name, users in zip(names, users_by_shard, strict=True)
     ]
-    callers = {name: Caller(process.socket_of(name)) for name in names}
-    await process.go()
+    callers = {name: RpcClient(process.socket_path(name)) for name in names}
+    await process.wait_for_start()
     clock = asyncio.get_running_loop().time
     start_s = clock()
     for number, (shard, users) in enumerate(batches):

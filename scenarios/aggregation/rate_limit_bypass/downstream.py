@@ -28,5 +28,5 @@ async def main(process: Process) -> None:
         )
         return OK, {"served": len(requests)}
 
-    await serve(process.socket_of(process.name), {"serve": handle_requests}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"serve": handle_requests}, process.tasks)
+    await process.serve_forever()

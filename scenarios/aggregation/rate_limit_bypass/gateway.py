@@ -41,10 +41,10 @@ async def main(process: Process) -> None:
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))
 
     def with_fail_mode(limiter: Limiter) -> Limiter:
-        return FailModeLimiter(limiter, lambda: process.toggle("fail_mode") == "open")
+        return FailModeLimiter(limiter, lambda: process.setting("fail_mode") == "open")
 
     def atomic() -> bool:
-        return process.toggle("atomic_expire") == "lua"
+        return process.setting("atomic_expire") == "lua"
 
     limiters: dict[tuple[str, str], Limiter] = {
         ("local", "fixed"): FixedWindows(limit),
@@ -58,4 +58,4 @@ async def main(process: Process) -> None:
         ("leased", "fixed"): with_fail_mode(LeasedLimiter(counters, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,
     }
-    await gateway.run(process, lambda: limiters[process.toggle("limiter"), process.toggle("window")])
+    await gateway.run(process, lambda: limiters[process.setting("limiter"), process.setting("window")])

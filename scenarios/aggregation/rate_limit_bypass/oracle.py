@@ -19,7 +19,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records, once_each
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
 
 LIMIT = 1_000
 GATEWAYS = 5
@@ -28,23 +28,23 @@ NO_TTL = -1
 WINDOW_FRACTION = 0.9
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that the rate limit was enforced across all gateways, without wrong rejections."""
-    workload = records.truth()["workload"]
+    workload = records.generated_input()["workload"]
     planned_counts = {user: sum(item[user] for item in workload) for user in ("mallory", "carol")}
     arrived = records.ledger("downstream")
     history = records.history("users")
     dump = records.ledger("dump")
     sent, responses = ([line for line in history if line["type"] == kind] for kind in ("invoke", "ok"))
     redis_keys = [line for line in dump if line["kind"] == "key"]
-    period_ns = float(params.toggles["period_ms"]) * params.scale * 1e6
+    period_ns = float(params.settings["period_ms"]) * params.scale * 1e6
     coverage = {
         "mallory sent 999 requests to each of the five gateways": _is_evenly_spread(sent, workload),
-        _TIMING_CONDITIONS[params.toggles["timing"]]: _matches_timing(sent, params.toggles["timing"], period_ns),
-        "every admitted request reached the service exactly once": once_each(history, arrived),
+        _TIMING_CONDITIONS[params.settings["timing"]]: _matches_timing(sent, params.settings["timing"], period_ns),
+        "every admitted request reached the service exactly once": arrived_exactly_once(history, arrived),
     }
     finished = {
-        "all requests were sent and all clients finished": records.all_done()
+        "all requests were sent and all clients finished": records.all_clients_finished()
         and _count_requests(sent, planned_counts) == planned_counts,
         "the remaining Redis keys were recorded": [line["keys"] for line in dump if line["kind"] == "dumped"]
         == [len(redis_keys)],
@@ -63,7 +63,7 @@ def judge(records: Records, params: Params) -> Judgement:
         *_keys_without_expiry(redis_keys),
     )
     fix_checks = {"mallory's excess requests were rejected": rejected_counts["mallory"] > 0}
-    if violations and params.toggles["limiter"] == "local":  # with local counters, no rejection is expected
+    if violations and params.settings["limiter"] == "local":  # with local counters, no rejection is expected
         fix_checks = {}
     metrics: dict[str, int | float] = {}
     for user in planned_counts:
@@ -71,7 +71,7 @@ def judge(records: Records, params: Params) -> Judgement:
             f"{user}_arrived": sum(line["user"] == user for line in arrived),
             f"{user}_refused": rejected_counts[user],
         }
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 _TIMING_CONDITIONS = {

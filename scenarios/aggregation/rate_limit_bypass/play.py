@@ -12,7 +12,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
@@ -22,81 +22,81 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="leased budgets",
         base="canonical",
         overrides={"limiter": "leased"},
         expect="PASS",
         why="each gateway admits only requests that it has already reserved from the shared counter",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="periodically synchronized counters",
         base="canonical",
         overrides={"limiter": "async_sync"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="between syncs, a gateway does not know how many requests the others have admitted",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="a fifth of the limit per gateway",
         overrides={"limiter": "local_fifth"},
         expect="PASS",
         why="five limits of 200 add up to the intended 1000, provided that each user's traffic is spread evenly",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="a fifth per gateway, with a pinned user",
         overrides={"limiter": "local_fifth", "carol": "pinned"},
         expect="FAIL",
-        min_v=200,
+        min_violations=200,
         why="sticky sessions keep carol on one gateway, which admits only 200 of her 1000 allowed requests",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="burst across a fixed window boundary",
         base="canonical",
         overrides={"timing": "at_the_edge", "period_ms": "6000"},
         expect="FAIL",
-        min_v=100,
+        min_violations=100,
         why="1000 requests just before the boundary and 1000 just after it count against different windows",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="the same burst with a sliding window",
         base="canonical",
         overrides={"timing": "at_the_edge", "period_ms": "6000", "window": "sliding"},
         expect="PASS",
         why="a sliding window has no boundary at which the count resets",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="crash between INCR and EXPIRE",
         base="canonical",
         overrides={"crash": "after_incr", "carol": "pinned", "atomic_expire": "incr_then_expire"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="the counter has no TTL and never resets, so its user is eventually locked out",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="the same crash with an atomic script",
         base="canonical",
         overrides={"crash": "after_incr", "carol": "pinned"},
         expect="PASS",
         why="the script runs INCR and EXPIRE atomically, so a crash cannot separate them",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redis unreachable, fail open",
         base="canonical",
         overrides={"redis_link": "cut", "fail_mode": "open"},
         expect="FAIL",
-        min_v=100,
+        min_violations=100,
         why="gw3 enforces no limit while it cannot reach Redis",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redis unreachable, fail closed",
         base="canonical",
         overrides={"redis_link": "cut"},
         expect="FAIL",
-        min_v=10,
+        min_violations=10,
         why="the limit holds, but gw3 also rejects carol's legitimate requests",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redis unreachable, large lease",
         base="canonical",
         overrides={"redis_link": "cut", "limiter": "leased", "lease": "200"},

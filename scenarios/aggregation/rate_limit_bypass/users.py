@@ -32,7 +32,7 @@ RequestsByGateway = dict[str, list[str]]  # gateway -> request IDs
 async def main(process: Process) -> None:
     args = process.args
     users = Users(process, Traffic(process, [share["gateway"] for share in args["shares"]]))
-    await process.go()
+    await process.wait_for_start()
     async with asyncio.TaskGroup() as senders:
         carol_requests = users.requests_by_gateway("carol")
         if args["carol"] == "pinned":

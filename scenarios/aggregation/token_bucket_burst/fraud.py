@@ -47,8 +47,8 @@ async def main(process: Process) -> None:
             await asyncio.sleep(args["look_ms"] / 1_000)
 
     process.tasks.create_task(trace_queue_length())
-    await serve(process.socket_of(process.name), {"serve": check}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"serve": check}, process.tasks)
+    await process.serve_forever()
 
 
 class CheckQueue:

@@ -30,13 +30,13 @@ async def main(process: Process) -> None:
     args = process.args
 
     def bucket_config() -> BucketConfig:
-        return BucketConfig(float(process.toggle("capacity")), args["second_ms"] / float(args["rate"]))
+        return BucketConfig(float(process.setting("capacity")), args["second_ms"] / float(args["rate"]))
 
     buckets = await _open_buckets(process, bucket_config)
 
     def refill_time_ms(request: dict[str, Any]) -> float:
         """Return the refill time in ms: the request's timestamp or the gateway's wall clock."""
-        return float(request["at_ms"]) if process.toggle("clock_source") == "client" else process.wall_us() / 1_000
+        return float(request["at_ms"]) if process.setting("clock_source") == "client" else process.wall_us() / 1_000
 
     async def trace_level() -> None:
         while True:
@@ -50,10 +50,10 @@ async def main(process: Process) -> None:
 
 async def _open_buckets(process: Process, bucket_config: Callable[[], BucketConfig]) -> TokenBuckets | RedisBuckets:
     """Return the buckets that the `store` setting selects: in memory or in Redis."""
-    if process.toggle("store") == "local":
+    if process.setting("store") == "local":
         return TokenBuckets(bucket_config)
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
-    return RedisBuckets(redis, process.key_prefix, bucket_config, lambda: process.toggle("clock_source") == "redis")
+    return RedisBuckets(redis, process.key_prefix, bucket_config, lambda: process.setting("clock_source") == "redis")

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records, once_each
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
 
 SECOND_NS = 1e9 / 6  # one second of the incident report; the run is six times faster
 MAX_BURST = 200
@@ -29,11 +29,11 @@ ARRIVAL_JITTER_SECONDS = 3
 MAX_REJECTED_FRACTION = 0.05  # tolerated share of rejected requests for a steady user
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that bursts were limited, that no payment was dropped, and that steady traffic was admitted."""
-    users = {user["user"]: user for user in records.truth()["workload"]}
+    users = {user["user"]: user for user in records.generated_input()["workload"]}
     second_ns = SECOND_NS * params.scale
-    rate = float(params.toggles["rate"])
+    rate = float(params.settings["rate"])
     arrived = records.ledger("fraud")
     history = records.history("users")
     responses = [line for line in history if line["type"] == "ok"]
@@ -46,12 +46,12 @@ def judge(records: Records, params: Params) -> Judgement:
         and burst[-1]["time"] - burst[0]["time"] < MAX_BURST_SECONDS * second_ns,
         "her bucket was full or held a minute's worth of tokens": bool(burst)
         and _was_bucket_full(records, rate, burst[0]["time"]),
-        "every admitted request reached the fraud service exactly once": once_each(history, arrived),
+        "every admitted request reached the fraud service exactly once": arrived_exactly_once(history, arrived),
     }
     rejected_counts = {
         user: sum(line["value"]["refused"] for line in responses if line["value"]["user"] == user) for user in users
     }
-    finished = {"all clients finished": records.all_done()}
+    finished = {"all clients finished": records.all_clients_finished()}
     fix_checks = {"mallory's requests beyond the burst limit were rejected": rejected_counts.get("mallory", 0) > 0}
     dropped = [line for line in arrived if line["kind"] == "dropped"]
     excess = [
@@ -70,7 +70,7 @@ def judge(records: Records, params: Params) -> Judgement:
             f"{user}_arrived": sum(line["user"] == user for line in arrived),
             f"{user}_refused": rejected_counts[user],
         }
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 def _requests_after_idle(sent: list[Line], idle_ns: float) -> list[Line]:

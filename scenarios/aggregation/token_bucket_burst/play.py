@@ -12,7 +12,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
@@ -22,29 +22,29 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="half the refill rate",
         overrides={"rate": "50"},
         expect="FAIL",
-        min_v=1_000,
+        min_violations=1_000,
         why="an idle minute still accumulates 3000 tokens: the rate limits the average, not the burst",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="capacity of one token",
         base="canonical",
         overrides={"capacity": "1"},
         expect="FAIL",
-        min_v=500,
+        min_violations=500,
         why="carol sends five requests at a time, well below the rate, and the bucket admits only one of them",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="gateway clock jumps forward a minute",
         base="canonical",
         overrides={"clock": "jumps"},
         expect="PASS",
         why="the jump refills the bucket, but only up to its capacity",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="buckets in Redis, using the Redis clock",
         base="canonical",
         overrides={"store": "redis_lua", "clock_source": "redis"},

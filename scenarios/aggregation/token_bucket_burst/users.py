@@ -24,7 +24,7 @@ STEADY_PIPELINE_SIZE = 5
 
 async def main(process: Process) -> None:
     traffic = Traffic(process, [GATEWAY])
-    await process.go()
+    await process.wait_for_start()
     async with asyncio.TaskGroup() as senders:
         for user in process.args["users"]:
             requests = [f"{user['user']}-{number:04}" for number in range(1, user["requests"] + 1)]

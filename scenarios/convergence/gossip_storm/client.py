@@ -24,7 +24,7 @@ from itertools import cycle
 from cluster.core.types import NodeId
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import SlotCache
-from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.process import Process
 
 MAX_REDIRECTS = 5
@@ -34,7 +34,7 @@ _BACKOFF_S = 0.05
 
 async def main(process: Process) -> None:
     client = Client(process)
-    await process.go()
+    await process.wait_for_start()
     if process.args["requests"]:
         process.tasks.create_task(client.trace_redirect_rate())
         await client.run()
@@ -47,7 +47,7 @@ class Client:
         self._process = process
         self._nodes = node_names(process.args["nodes"])
         self._cache = SlotCache(self._nodes)
-        self._callers = {node: Caller(process.socket_of(node)) for node in self._nodes}
+        self._callers = {node: RpcClient(process.socket_path(node)) for node in self._nodes}
         self._requests = self._redirected = 0
 
     async def run(self) -> None:
@@ -93,9 +93,9 @@ class Client:
         if response is not None:
             self._cache.replace(response.body["owners"])
 
-    async def _call(self, node: NodeId, method: str, **args: int) -> Answer | None:
+    async def _call(self, node: NodeId, method: str, **args: int) -> Response | None:
         """Call a node. Return None if it is unreachable or times out."""
         try:
             return await self._callers[node].call(method, _TIMEOUT_MS, **args)
-        except (Unreached, OutcomeUnknown):
+        except (RequestNotSent, OutcomeUnknown):
             return None

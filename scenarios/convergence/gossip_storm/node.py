@@ -55,11 +55,11 @@ def node_names(count: int) -> tuple[NodeId, ...]:
 async def main(process: Process) -> None:
     node = Node(process)
     await serve(
-        process.socket_of(process.name), {"get": node.get, "slots": node.slots, "assign": node.assign}, process.tasks
+        process.socket_path(process.name), {"get": node.get, "slots": node.slots, "assign": node.assign}, process.tasks
     )
     process.tasks.create_task(node.gossip())
     with closing(node.datagrams):
-        await process.for_ever()
+        await process.serve_forever()
 
 
 class Node:
@@ -69,11 +69,13 @@ class Node:
         self._process = process
         nodes = node_names(process.args["nodes"])
         # The first start models a long-running cluster: every node owns one range, and all maps agree.
-        saved = read_saved_state(process.work, process.name) or SavedState(0, tuple(Claim(0, node) for node in nodes))
+        saved = read_saved_state(process.work_dir, process.name) or SavedState(
+            0, tuple(Claim(0, node) for node in nodes)
+        )
         self._config = self._current_config()
         self._member = Member(process.name, nodes, saved, self._config, process.rng)
         self._save()
-        self.datagrams = GossipSocket(process.work, process.name, self._on_gossip)
+        self.datagrams = GossipSocket(process.work_dir, process.name, self._on_gossip)
 
     async def gossip(self) -> None:
         """Run gossip rounds forever, applying setting changes between rounds."""
@@ -108,10 +110,10 @@ class Node:
     def _save(self) -> None:
         """Write the node's state to disk atomically."""
         write_atomically(
-            state_path(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.state_to_save())
+            state_path(self._process.work_dir, self._process.name), msgspec.msgpack.encode(self._member.state_to_save())
         )
 
     def _current_config(self) -> GossipConfig:
         return build_gossip_config(
-            {name: self._process.toggle(name) for name in GOSSIP_SETTINGS}, self._process.args["second_ms"] / 1_000
+            {name: self._process.setting(name) for name in GOSSIP_SETTINGS}, self._process.args["second_ms"] / 1_000
         )

@@ -19,7 +19,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 ROLLOUT = "rollout"
 NODES = tuple(f"n{number}" for number in range(1, 51))
@@ -40,7 +40,7 @@ class MapSample(msgspec.Struct):
         return [line for line in self.maps.values() if line["owners"].split() != actual_owners]
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that all slot maps converged in time after the last slot move."""
     ledger = records.ledger(ROLLOUT)
     moves = [line for line in ledger if line["kind"] == "moved"]
@@ -66,12 +66,12 @@ def judge(records: Records, params: Params) -> Judgement:
     history = [line for client in CLIENTS for line in records.history(client)]
     lost_requests = list(_lost_requests(history, last_move_ns + CONVERGENCE_DEADLINE_MS * 1e6 * params.scale))
     sample_keys = [(line["look"], line["node"]) for line in maps]
-    return Judgement(
+    return OracleResult(
         (*overdue, *lost_requests),
         _check_coverage(records, moves, last_move_ns, end_ns),
         {
             "converged_s": round((end_ns - last_move_ns) / second_ns, 2),
-            "rounds": round((end_ns - last_move_ns) / (float(params.toggles["interval_ms"]) * 1e6 * params.scale)),
+            "rounds": round((end_ns - last_move_ns) / (float(params.settings["interval_ms"]) * 1e6 * params.scale)),
             "redirected_s": _count_redirected_seconds(history, last_move_ns, second_ns),
         },
         finished={
@@ -140,7 +140,7 @@ def _count_redirected_seconds(history: Iterable[Line], last_move_ns: int, second
 
 def _check_coverage(records: Records, moves: list[Line], last_move_ns: int, end_ns: int) -> dict[str, bool]:
     events: dict[str, list[Line]] = {node: [] for node in NODES}
-    for line in records.supervisor():
+    for line in records.supervisor_log():
         if line["process"] in events and line["mono_ns"] <= end_ns:
             events[line["process"]].append(line)
     responses = {client: sum(line["type"] == "ok" for line in records.history(client)) for client in CLIENTS}

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 SLOTS = 1_000
 REQUESTS = 500
@@ -25,55 +25,55 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="full map in every message",
         overrides={"payload": "50"},
         expect="PASS",
         why="a fanout of 2 is enough when every message carries all entries",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="five entries per message",
         overrides={"payload": "5"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="1 message in 10 carries a given update instead of 1 in 25, which is still too few",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fanout of 6",
         overrides={"fanout": "6"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="nodes send three times as many messages, but each is just as unlikely to carry a given update",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fanout boost during slot moves",
         overrides={"boost": "on"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="a higher fanout helps little while most entries are redundant",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="half the gossip interval",
         overrides={"interval_ms": "50"},
         expect="FAIL",
-        min_v=2,
+        min_violations=2,
         why="convergence takes the same number of rounds in half the time, which is still too slow",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="push-pull with random entries",
         overrides={"pull": "on"},
         expect="FAIL",
-        min_v=2,
+        min_violations=2,
         why="responses help little, because their two entries are also chosen at random",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="convergence monitoring only",
         overrides={"sli": "on"},
         expect="FAIL",
-        min_v=6,
+        min_violations=6,
         why="the metric reveals slow convergence but does not fix it",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="deltas with a fanout of 1",
         base="canonical",
         overrides={"fanout": "1", "boost": "off"},

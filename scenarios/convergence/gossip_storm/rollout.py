@@ -31,7 +31,7 @@ from itertools import count
 from cluster.core.types import NodeId
 from scenarios.convergence.gossip_storm.node import node_names, read_saved_state
 from scenarios.convergence.gossip_storm.slotmap import Claim, SlotMap
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.lines import now_ns
@@ -39,7 +39,7 @@ from scenarios.lines import now_ns
 
 async def main(process: Process) -> None:
     rollout = Rollout(process, Ledger.open(process.ledger_path, process.tasks))
-    await process.go()
+    await process.wait_for_start()
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(rollout.restart_nodes())
         tasks.create_task(rollout.sample_maps())
@@ -77,7 +77,7 @@ class Rollout:
     async def _move(self, range_: int, claim: Claim, previous_owner: NodeId) -> None:
         """Move a range and record the move. The new owner is updated first, so that the range is always served."""
         for node in (claim.owner, previous_owner):
-            caller = Caller(self._process.socket_of(node))
+            caller = RpcClient(self._process.socket_path(node))
             await caller.call_until_answered("assign", range=range_, epoch=claim.epoch, owner=claim.owner)
             caller.close()
         self._actual_map.apply_claim(range_, claim)
@@ -103,7 +103,7 @@ class Rollout:
             maps = {
                 node: saved.claims
                 for node in self._nodes
-                if (saved := read_saved_state(self._process.work, node)) is not None
+                if (saved := read_saved_state(self._process.work_dir, node)) is not None
             }
             stale_counts = [0] * len(actual)  # per range, the number of maps with a wrong owner
             correct_maps = 0
@@ -135,7 +135,7 @@ class Rollout:
 
         A range whose first move is still in progress has no timestamp yet and is ignored.
         """
-        if last_move_ns and self._process.toggle("sli") == "on":
+        if last_move_ns and self._process.setting("sli") == "on":
             now = now_ns()
             behind_s = (now - min(filter(None, moved_ns), default=now)) / 1e9
             self._process.trace("sli", behind_s=round(behind_s, 2))

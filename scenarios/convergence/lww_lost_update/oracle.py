@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records, read_from_ns
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, first_dump_ns
 
 REGIONS = ("europe", "america")
 NODE_COUNT = 6
@@ -26,9 +26,9 @@ CONCURRENCY_WINDOW_MS = 300  # two updates at most this far apart count as concu
 PROFILE_COLUMN = "profile"  # the column that holds the whole profile as JSON
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every acknowledged profile update reached the replicas and was kept."""
-    users = [item["user"] for item in records.truth()["workload"]]
+    users = [item["user"] for item in records.generated_input()["workload"]]
     updates = {region: [line for line in records.history(region) if line["f"] == "set"] for region in REGIONS}
     first_dump, second_dump = (
         [line for line in records.ledger(name) if line["kind"] == "held"] for name in ("noon", "night")
@@ -41,7 +41,9 @@ def judge(records: Records, params: Params) -> Judgement:
     later_updates = sum(_is_in_round(line, "ok", 2) for line in updates["europe"])
     times = [line["time"] for lines in updates.values() for line in lines]
     injected_faults = {
-        line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(times, default=0)
+        line["do"]
+        for line in records.fault_log()
+        if line["phase"] == "landed" and line["mono_ns"] < min(times, default=0)
     }
     coverage = {
         "clock skew and latency were injected before the first write": injected_faults >= {"skew", "slow"},
@@ -60,7 +62,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "lost_later_writes": len(lost) - lost_fields,
         "conflicts_told": conflicts,
     }
-    return Judgement(tuple(lost), coverage, metrics, finished=finished)
+    return OracleResult(tuple(lost), coverage, metrics, finished=finished)
 
 
 def _is_in_round(line: Line, kind: str, round_: int) -> bool:
@@ -70,7 +72,7 @@ def _is_in_round(line: Line, kind: str, round_: int) -> bool:
 def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
     """Yield a round's acknowledged writes that are missing from the dump. Each field checked has one last writer."""
     stored = _stored_profiles(dumps)
-    dump_ns = read_from_ns(dumps)
+    dump_ns = first_dump_ns(dumps)
     for line in (
         line
         for lines in updates.values()
@@ -94,7 +96,7 @@ def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: i
 
 def _acked_before_dump(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int) -> bool:
     """Return whether all of a round's acknowledgments arrived before the disks were read."""
-    dump_ns = read_from_ns(dumps)
+    dump_ns = first_dump_ns(dumps)
     return all(
         line["time"] < dump_ns for lines in updates.values() for line in lines if _is_in_round(line, "ok", round_)
     )

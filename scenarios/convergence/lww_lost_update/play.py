@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 USERS = 50
 
@@ -24,30 +24,30 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="per-field columns with skewed clocks",
         overrides={"granularity": "column"},
         expect="FAIL",
-        min_v=50,
+        min_violations=50,
         why=(
             "separate columns preserve both concurrent updates, "
             "but Europe's later email update has a lower timestamp and is lost"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="per-field columns with hybrid logical clocks",
         overrides={"granularity": "column", "clock": "hlc"},
         expect="PASS",
         why="a hybrid logical clock advances past every timestamp that it reads, regardless of the wall clock",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="whole profiles with synchronized clocks",
         overrides={"clock": "ntp"},
         expect="FAIL",
-        min_v=50,
+        min_violations=50,
         why="one of two concurrent writes to a profile is discarded even with accurate clocks",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="whole profiles with conditional email updates",
         overrides={"cas": "email"},
         expect="PASS",
@@ -56,17 +56,17 @@ METAMORPHIC = (
             "a phone update that came slightly later would still revert the email"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="per-field columns with conditional email updates",
         overrides={"granularity": "column", "cas": "email"},
         expect="PASS",
         why="a conditional update uses a higher timestamp than the value that it replaces",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="America's clock behind",
         overrides={"america": "behind"},
         expect="FAIL",
-        min_v=50,
+        min_violations=50,
         why=(
             "America's phone updates are lost instead; "
             "Europe's later email update now has the higher timestamp and is kept"

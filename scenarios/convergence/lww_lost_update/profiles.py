@@ -17,7 +17,7 @@ from cluster.backends.etcd.interface import Compare, Kv, Put
 from cluster.core.ringstore.cells import Cell
 from cluster.core.ringstore.consistency import LOCAL_QUORUM, QUORUM
 from cluster.core.ringstore.messages import Reply
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 ROW = "row"
 COLUMN = "column"
@@ -35,7 +35,7 @@ class Register(msgspec.Struct, frozen=True, array_like=True):
 class Profiles:
     """Profile access through one coordinator node. `kv` is None in runs without conditional updates."""
 
-    def __init__(self, store: Store, node: str, kv: Kv | None) -> None:
+    def __init__(self, store: RingStoreClient, node: str, kv: Kv | None) -> None:
         self._store = store
         self._node = node
         self._kv = kv
@@ -50,7 +50,9 @@ class Profiles:
             return await self._compare_and_set(user, field, value, granularity)
         cells = await self._read(user, LOCAL_QUORUM)
         column, text = _encode_update(cells, field, value, granularity)
-        return await self._write_cell(user, column, Cell(self._store.stamp(), text, _timestamp_of(cells, column)))
+        return await self._write_cell(
+            user, column, Cell(self._store.next_timestamp(), text, _timestamp_of(cells, column))
+        )
 
     async def _compare_and_set(self, user: str, field: str, value: str, granularity: str) -> Reply:
         """Update a field conditionally. If the register is ahead of the store, complete that write first and retry."""
@@ -64,7 +66,7 @@ class Profiles:
             if register is not None and register.stamp > _timestamp_of(cells, column):
                 await self._write_cell(user, column, Cell(register.stamp, register.value))
                 continue
-            stamp = self._store.stamp(after=_timestamp_of(cells, column))
+            stamp = self._store.next_timestamp(after=_timestamp_of(cells, column))
             unchanged = Compare(key, "mod", "=", 0 if entry is None else entry.mod_revision)
             write_register = Put(key, msgspec.json.encode(Register(stamp, text)).decode())
             if (await self._kv.txn((unchanged,), (write_register,))).succeeded:

@@ -30,7 +30,7 @@ from scenarios.convergence.lww_lost_update.profiles import Profiles
 from scenarios.convergence.lww_lost_update.timeserver import sync_clock
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
 REGISTER_BACKEND = "kv"  # the Raft backend, which holds the registers for conditional updates
@@ -39,14 +39,14 @@ _POLL_S = 0.05
 
 
 async def main(process: Process) -> None:
-    clock = process.toggle("clock")
-    store = Store(process, BACKEND, clock)
-    kv = await open_kv(process, REGISTER_BACKEND) if process.toggle("cas") != "none" else None
+    clock = process.setting("clock")
+    store = RingStoreClient(process, BACKEND, clock)
+    kv = await open_kv(process, REGISTER_BACKEND) if process.setting("cas") != "none" else None
     region = Region(process, Profiles(store, process.args["node"], kv))
-    await process.go()
+    await process.wait_for_start()
     clock_sync = None
     if clock == NTP:
-        set_offset = partial(setattr, store.stamps, "offset_us")
+        set_offset = partial(setattr, store.timestamps, "offset_us")
         clock_sync = process.tasks.create_task(sync_clock(process, "timed", set_offset))
     await region.run()
     if clock_sync is not None:
@@ -89,14 +89,14 @@ class Region:
 
     async def _wait_for_email(self, user: str, address: str) -> None:
         while True:
-            if await self._profiles.read(user, "email", self._process.toggle("granularity")) == address:
+            if await self._profiles.read(user, "email", self._process.setting("granularity")) == address:
                 return
             await asyncio.sleep(_POLL_S)
 
     async def _read_back(self, user: str, round_: int) -> None:
         """Read a profile back for the live view. The oracle uses the replica dumps instead."""
         history = self._process.history
-        granularity = self._process.toggle("granularity")
+        granularity = self._process.setting("granularity")
         index = history.invoke("see", {"user": user, "round": round_})
         profile = {
             field: await self._profiles.read(user, field, granularity) or "nothing" for field in ("email", "phone")
@@ -108,9 +108,9 @@ class Region:
         process = self._process
         details = {"user": user, "field": field, "value": value, "round": round_}
         index = process.history.invoke("set", details)
-        conditional = process.toggle("cas") == field
+        conditional = process.setting("cas") == field
         sent_us = wall_us()
-        reply = await self._profiles.update(user, field, value, process.toggle("granularity"), conditional=conditional)
+        reply = await self._profiles.update(user, field, value, process.setting("granularity"), conditional=conditional)
         # For display only: how far the timestamp lies outside the real time interval of the write.
         ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - sent_us)
         process.history.ok(index, "set", {**details, "acks": list(reply.nodes), "ahead_s": round(ahead_us / 1e6, 1)})

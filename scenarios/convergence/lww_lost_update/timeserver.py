@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, Caller, serve
+from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
 
 POLL_INTERVAL_S = 0.25
@@ -21,11 +21,11 @@ async def main(process: Process) -> None:
     async def now(_args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         return OK, {"wall_us": process.wall_us()}
 
-    await serve(process.socket_of(process.name), {"now": now}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"now": now}, process.tasks)
+    await process.serve_forever()
 
 
-async def measure_offset_us(process: Process, server: Caller) -> int:
+async def measure_offset_us(process: Process, server: RpcClient) -> int:
     """Estimate how far the process's clock is ahead of the server's, in microseconds."""
     sent_us = process.wall_us()
     response = await server.call_until_answered("now")
@@ -34,7 +34,7 @@ async def measure_offset_us(process: Process, server: Caller) -> int:
 
 async def sync_clock(process: Process, server: str, on_offset: Any) -> None:
     """Poll the server forever and pass each measured offset to the `on_offset` callback."""
-    caller = Caller(process.socket_of(server))
+    caller = RpcClient(process.socket_path(server))
     while True:
         on_offset(await measure_offset_us(process, caller))
         await asyncio.sleep(POLL_INTERVAL_S)

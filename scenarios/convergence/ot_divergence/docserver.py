@@ -31,8 +31,8 @@ Reply = tuple[int, dict[str, Any]]
 async def main(process: Process) -> None:
     server = DocServer(process, Ledger.open(process.ledger_path, process.tasks))
     methods = {name: getattr(server, name) for name in ("open", "submit", "follow", "save", "until_saved")}
-    await serve(process.socket_of(process.name), methods, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), methods, process.tasks)
+    await process.serve_forever()
 
 
 class DocServer:
@@ -79,7 +79,7 @@ class DocServer:
         )
         if entry.is_final and entry.author not in self._finished_editors:
             self._finished_editors.add(entry.author)
-            if self._finished_editors >= {*active_editors(self._process.toggle("edits"))}:
+            if self._finished_editors >= {*active_editors(self._process.setting("edits"))}:
                 await self._ledger.append("settled", revision=revision, text=text)
         await self._publish(revision)
         return OK, {}
@@ -100,7 +100,7 @@ class DocServer:
         """Save an editor's text. Respond with a conflict if the `save` setting rejects it."""
         editor = args["by"]
         text = args["text"]
-        accepted = self._process.toggle("save") == "last_wins" or text == self._log.text
+        accepted = self._process.setting("save") == "last_wins" or text == self._log.text
         saved_text = text if accepted else self._log.text
         await self._ledger.append("saved" if accepted else "refused", by=editor, text=saved_text)
         async with self._changed:

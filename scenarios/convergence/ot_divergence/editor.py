@@ -27,31 +27,31 @@ from scenarios.convergence.ot_divergence.operation import NO_OP, Operation, appl
 from scenarios.convergence.ot_divergence.peer_session import PeerSession
 from scenarios.convergence.ot_divergence.server_session import ServerSession
 from scenarios.convergence.ot_divergence.session import Session
-from scenarios.kit.calls import OK, Caller
+from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
 
 SERVER = "docs"
 
 
 async def main(process: Process) -> None:
-    server = Caller(process.socket_of(SERVER))
+    server = RpcClient(process.socket_path(SERVER))
     session: Session = (
-        ServerSession(process, server) if process.toggle("topology") == "server" else PeerSession(process)
+        ServerSession(process, server) if process.setting("topology") == "server" else PeerSession(process)
     )
     await session.open()
     typist = Typist(process, session)
     session.on_change = typist.on_remote_change
     session.on_edits_dropped = typist.requeue_unacked
-    process.obey_keyboard = typist.type_text
-    await process.go()
+    process.on_typed_text = typist.type_text
+    await process.wait_for_start()
     await typist.type_all()
-    process.obey_keyboard = lambda text: process.trace("text.too_late", text=text)
+    process.on_typed_text = lambda text: process.trace("text.too_late", text=text)
     session.leave()
     await session.settled.wait()
     await _save(process, session.text, server)
 
 
-async def _save(process: Process, text: str, server: Caller) -> None:
+async def _save(process: Process, text: str, server: RpcClient) -> None:
     """Save the editor's text on the server, after the editor `saves_after` if there is one."""
     if process.args["saves_after"]:
         await server.call_until_answered("until_saved", by=process.args["saves_after"])
@@ -80,7 +80,7 @@ class Typist:
     def __init__(self, process: Process, session: Session) -> None:
         self._process = process
         self._session = session
-        self._plan = build_plan(process.args["workload"], process.name, process.toggle("edits"))
+        self._plan = build_plan(process.args["workload"], process.name, process.setting("edits"))
         self._queued: deque[_PendingKeystroke] = deque()
         self._unacked: deque[_PendingKeystroke] = deque()
         self._inserted: list[str] = []

@@ -18,26 +18,26 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 CONCURRENT_WORDS_MIN = 20  # minimum number of remote words that must arrive while local edits are pending
 SERVER = "the server"
 CONTEXT_CHARS = 12  # characters of context on each side of the first difference
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that all copies of the document converged and that the saved text has the right words."""
-    edits = params.toggles["edits"]
-    uses_server = params.toggles["topology"] == "server"
+    edits = params.settings["edits"]
+    uses_server = params.settings["topology"] == "server"
     editors = ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
-    workload = records.truth()["workload"]
+    workload = records.generated_input()["workload"]
     server_ledger = records.ledger("docs")
     histories = {name: records.history(name) for name in editors}
     typed = {name: [line for line in lines if line["f"] == "type"] for name, lines in histories.items()}
     received = {name: records.trace(name, "text.heard") for name in editors}
     typed_ns = [line["time"] for lines in typed.values() for line in lines]
     latency_injected_ns = [
-        line["mono_ns"] for line in records.faults() if (line["do"], line["phase"]) == ("slow", "landed")
+        line["mono_ns"] for line in records.fault_log() if (line["do"], line["phase"]) == ("slow", "landed")
     ]
     concurrent_words = sum(line["keys"] for lines in received.values() for line in lines if line["pending"])
     coverage = {
@@ -66,9 +66,10 @@ def judge(records: Records, params: Params) -> Judgement:
         final_texts[SERVER] = settled[0]
     saves = [line for line in server_ledger if line["kind"] in ("saved", "refused")]
     finished = {
-        "every editor saved its copy and exited": records.all_done() and len(final_texts) == len(editors) + uses_server,
+        "every editor saved its copy and exited": records.all_clients_finished()
+        and len(final_texts) == len(editors) + uses_server,
         "every edit was acknowledged, unless its editor was killed": all(
-            _all_completed(lines) or records.deaths(name, killed=True) for name, lines in typed.items()
+            _all_completed(lines) or records.exit_times_ns(name, killed=True) for name, lines in typed.items()
         ),
         "the server logged every save": {line["by"] for line in saves} == {*editors},
     }
@@ -82,7 +83,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "words_at_once": concurrent_words,
         "typing_latency_ms": max(echo_delays_ms, default=0),
     }
-    return Judgement(violations, coverage, metrics, finished=finished)
+    return OracleResult(violations, coverage, metrics, finished=finished)
 
 
 def _expected_keystrokes(

@@ -16,7 +16,7 @@ import msgspec
 from scenarios.convergence.ot_divergence.keystrokes import active_editors, initial_text
 from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
 from scenarios.convergence.ot_divergence.peers import Peer, Request
-from scenarios.kit.calls import OK, Caller, serve
+from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
 
 
@@ -28,7 +28,7 @@ class PeerSession:
         self.on_edits_dropped: Callable[[], None] = lambda: None
         self.settled = asyncio.Event()
         self._process = process
-        self._editors = active_editors(process.toggle("edits"))
+        self._editors = active_editors(process.setting("edits"))
         self._site = self._editors.index(process.name)
         self._peer = Peer(self._site, len(self._editors), initial_text(process.args["workload"]))
         self._local_requests: list[Request] = []
@@ -53,7 +53,7 @@ class PeerSession:
         return False
 
     async def open(self) -> None:
-        await serve(self._process.socket_of(self._process.name), {"follow": self._handle_follow}, self._process.tasks)
+        await serve(self._process.socket_path(self._process.name), {"follow": self._handle_follow}, self._process.tasks)
         for name in self._editors:
             if name != self._process.name:
                 self._process.tasks.create_task(self._follow(name))
@@ -83,7 +83,7 @@ class PeerSession:
     async def _follow(self, name: str) -> None:
         """Poll another editor forever and apply its operations."""
         await self._has_edited.wait()
-        caller = Caller(self._process.socket_of(name))
+        caller = RpcClient(self._process.socket_path(name))
         received = 0
         while True:
             response = await caller.call_until_answered("follow", after=received)

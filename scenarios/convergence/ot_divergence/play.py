@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 DRAFT = """
 the night train left late and nobody on board knew why until rain began to hammer against every window while our
@@ -47,7 +47,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="edits displayed only after acknowledgment",
         overrides={"wait_ack": "on"},
         expect="PASS",
@@ -56,45 +56,45 @@ METAMORPHIC = (
             "but users see their own typing a second late"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="revision check on save only",
         overrides={"save": "revision_checked"},
         expect="FAIL",
-        min_v=2,
+        min_violations=2,
         why="saves can no longer overwrite the document, but the three copies still diverge",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="inserts at the same position",
         base="canonical",
         overrides={"edits": "one_place"},
         expect="PASS",
         why="every editor breaks the tie by the order in which the server received the inserts",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="inserts at the same position, naive tie-break",
         base="canonical",
         overrides={"edits": "one_place", "transform": "naive"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="inserts at the same position need a tie-break that is identical on every editor",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="two editors without a server",
         overrides={"topology": "p2p"},
         expect="PASS",
         why="with two editors, there is only one order in which to transform concurrent operations",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="three editors around one word, peer-to-peer",
         overrides={"topology": "p2p", "edits": "one_word"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "inserts on either side of a deleted word collapse to one position; "
             "an editor that applies the delete first loses their order"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="three editors around one word, with a server",
         base="canonical",
         overrides={"edits": "one_word"},

@@ -20,14 +20,14 @@ from scenarios.convergence.ot_divergence.client import Client, Policy
 from scenarios.convergence.ot_divergence.keystrokes import active_editors
 from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
 from scenarios.convergence.ot_divergence.operation_log import Entry
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
 
 
 class ServerSession:
     """A `Session` that submits operations to the document server and follows its log."""
 
-    def __init__(self, process: Process, server: Caller) -> None:
+    def __init__(self, process: Process, server: RpcClient) -> None:
         self.on_change: Callable[[Operation], None] = lambda _operation: None
         self.on_edits_dropped: Callable[[], None] = lambda: None
         self.settled = asyncio.Event()
@@ -57,7 +57,7 @@ class ServerSession:
 
     @property
     def _policy(self) -> Policy:
-        toggle = self._process.toggle
+        toggle = self._process.setting
         return Policy(
             transforms_remote_ops=toggle("client_buffer") == "on",
             uses_server_tie_break=toggle("transform") == "tp1",
@@ -128,5 +128,5 @@ class ServerSession:
 
     def _check_settled(self) -> None:
         """Set `settled` once every editor has finished."""
-        if self._finished_editors >= {*active_editors(self._process.toggle("edits"))}:
+        if self._finished_editors >= {*active_editors(self._process.setting("edits"))}:
             self.settled.set()

@@ -21,7 +21,7 @@ import asyncio
 from collections.abc import Iterable
 
 from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
-from scenarios.kit.calls import OK, Answer, Caller
+from scenarios.kit.calls import OK, Response, RpcClient
 from scenarios.kit.process import Process
 
 Order = dict[str, str]
@@ -30,7 +30,7 @@ _POLL_S = 0.05
 
 async def main(process: Process) -> None:
     customers = Customers(process)
-    await process.go()
+    await process.wait_for_start()
     polling = process.tasks.create_task(customers.poll_pages())
     await customers.place_orders()
     await customers.wait_for_sync()
@@ -47,7 +47,7 @@ class Customers:
     def __init__(self, process: Process) -> None:
         self._args = process.args
         self._history = process.history
-        self._shops = {shop: Caller(process.socket_of(shop)) for shop in SHOPS}
+        self._shops = {shop: RpcClient(process.socket_path(shop)) for shop in SHOPS}
         self._orders_to_retry: list[Order] = []
 
     async def place_orders(self) -> None:
@@ -99,7 +99,7 @@ class Customers:
                 result[shop] = response.body["exchanges"]
         return result
 
-    async def _read_page(self, shop: str) -> Answer:
+    async def _read_page(self, shop: str) -> Response:
         index = self._history.invoke("look", {"shop": shop})
         response = await self._shops[shop].call_until_answered("look")
         record = self._history.ok if response.status == OK else self._history.fail

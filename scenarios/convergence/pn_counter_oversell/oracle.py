@@ -17,15 +17,15 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
+from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams
 
 SHOPS = ("europe", "america")
 INITIAL_STOCK = 20
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that the shops neither oversold the stock nor left it unsold while rejecting orders."""
-    expected = _expected_orders(records.truth()["workload"], params.toggles["customers"])
+    expected = _expected_orders(records.generated_input()["workload"], params.settings["customers"])
     history = records.history("customers")
     warehouse_ledger = records.ledger("warehouse")
     placed = [line for line in history if (line["type"], line["f"]) == ("invoke", "buy")]
@@ -45,7 +45,7 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     warehouse_counts = Counter(line["order"] for line in warehouse_ledger)
     finished = {
-        "every order got a response, and the shops synced afterwards": records.all_done()
+        "every order got a response, and the shops synced afterwards": records.all_clients_finished()
         and last_responses.keys() == expected.keys(),
         "the warehouse received each confirmed order once": warehouse_counts == dict.fromkeys(confirmed, 1),
     }
@@ -66,9 +66,9 @@ def judge(records: Records, params: Params) -> Judgement:
         metrics[f"{shop}_confirmed"] = sum(expected.get(order) == shop for order in confirmed)
         metrics[f"{shop}_shows"] = page_reads[shop][-1]["value"]["stock"] if page_reads[shop] else 0
     fix_checks: dict[str, bool] = {}
-    if params.toggles["inventory"] != "pn" and len(expected) > INITIAL_STOCK:
+    if params.settings["inventory"] != "pn" and len(expected) > INITIAL_STOCK:
         fix_checks["at least one order was rejected"] = len(confirmed) < len(last_responses)
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 def _expected_orders(workload: list[dict[str, str]], customers: str) -> dict[str, str]:
@@ -101,7 +101,11 @@ def _last_responses(history: list[Line]) -> dict[str, Line]:
 
 def _all_during_partition(records: Records, placed: list[Line]) -> bool:
     """Return whether all orders were placed between the start and the end of the spec's partition fault."""
-    phases = {line["phase"]: line["mono_ns"] for line in records.faults() if line["do"] == "cut" and line["on"] != HAND}
+    phases = {
+        line["phase"]: line["mono_ns"]
+        for line in records.fault_log()
+        if line["do"] == "cut" and line["on"] != MANUAL_TRIGGER
+    }
     times = [line["time"] for line in placed]
     return bool(times) and phases.get("landed", max(times)) < min(times) and max(times) < phases.get("ended", 0)
 

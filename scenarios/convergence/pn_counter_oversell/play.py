@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 CUSTOMERS = {"europe": 25, "america": 25}
 
@@ -29,7 +29,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="single count with a quorum",
         base="canonical",
         overrides={"inventory": "cp"},
@@ -39,82 +39,82 @@ METAMORPHIC = (
             "America has no quorum and sells nothing during the partition"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="single count in Redis",
         base="canonical",
         overrides={"inventory": "redis"},
         expect="PASS",
         why="a script checks and decrements the count atomically; a shop that cannot reach Redis sells nothing",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="uneven quotas",
         base="canonical",
         overrides={"split": "15+5"},
         expect="PASS",
         why="each unit belongs to exactly one shop, however the quotas are divided",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fewer customers than units",
         overrides={"customers": "8+7"},
         expect="PASS",
         why="the stock never runs out, so it does not matter that a PN-counter has no lower bound",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fewer customers, sales replicated as increments",
         overrides={"customers": "8+7", "tells": "news"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="increments are not idempotent: each retransmission during the partition is applied again",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="uneven demand with quota transfer",
         base="canonical",
         overrides={"customers": "20+4"},
         expect="PASS",
         why="after the partition heals, America transfers its unused quota to Europe",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="uneven demand without quota transfer",
         base="canonical",
         overrides={"customers": "20+4", "rights_transfer": "off"},
         expect="FAIL",
-        min_v=6,
+        min_violations=6,
         why="Europe rejects 10 orders while 6 units remain unsold in America's quota",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="reclaiming an unreachable shop's quota",
         base="canonical",
         overrides={"reclaim": "when_silent"},
         expect="FAIL",
-        min_v=15,
+        min_violations=15,
         why=(
             "an unreachable shop may still be selling: "
             "each shop takes over the other's 10 units, which defeats the quotas"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="no local stock check",
         overrides={"customers": "25+25", "local_check": "off"},
         expect="FAIL",
-        min_v=30,
+        min_violations=30,
         why=(
             "as in the incident report, each region goes below zero on its own, "
             "and the merge adds up both regions' sales"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="crash with each sale persisted",
         base="canonical",
         overrides={"crash": "europe"},
         expect="PASS",
         why="the shop restarts with its remaining quota",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="crash before sales are persisted",
         base="canonical",
         overrides={"crash": "europe", "saves": "each_exchange"},
         expect="FAIL",
-        min_v=5,
+        min_violations=5,
         why="the shop restarts with its full quota of 10, although it has already sold 5",
     ),
 )

@@ -22,7 +22,7 @@ import msgspec
 
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
 from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
-from scenarios.kit.calls import OK, Caller, Handler, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, Handler, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
 
 C = TypeVar("C", PnCounter, BoundedCounter)
@@ -36,7 +36,7 @@ class Replica(Generic[C]):
         self.sync_count = 0
         self._process = process
         self._database = database
-        self._peer = Caller(process.socket_of(process.args["peer"]))
+        self._peer = RpcClient(process.socket_path(process.args["peer"]))
         self._saved_state = database.state()
         self.counter: C = (
             initial if self._saved_state is None else msgspec.json.decode(self._saved_state, type=type(initial))
@@ -53,7 +53,7 @@ class Replica(Generic[C]):
             try:
                 await self._sync()
                 self.sync_count += 1
-            except (OutcomeUnknown, Unreached):
+            except (OutcomeUnknown, RequestNotSent):
                 pass
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
 
@@ -66,7 +66,7 @@ class Replica(Generic[C]):
         self._merge_state((await self._call_peer("merge", **self._state())).body["state"])
 
     async def _call_peer(self, method: str, **args: Any) -> Any:
-        """Call the peer shop. Raise `OutcomeUnknown` or `Unreached` if it does not respond."""
+        """Call the peer shop. Raise `OutcomeUnknown` or `RequestNotSent` if it does not respond."""
         return await self._peer.call(method, self._process.args["patience_ms"], **args)
 
     def _state(self) -> dict[str, Any]:
@@ -85,7 +85,7 @@ class Replica(Generic[C]):
     def _sell(self, order: str, decremented: C) -> None:
         """Adopt the `decremented` counter, and persist it with the order if `saves=each_sale`."""
         self.counter = decremented
-        if self._process.toggle("saves") == "each_sale":
+        if self._process.setting("saves") == "each_sale":
             self._saved_state = msgspec.json.encode(decremented)
             self._database.confirm(order, self._saved_state)
 
@@ -96,7 +96,7 @@ class PnCounterReplica(Replica[PnCounter]):
     _acked_sales = 0  # local sales that the peer has acknowledged
 
     async def sell(self, order: str) -> bool:
-        if self._process.toggle("local_check") == "on" and self.counter.value <= 0:
+        if self._process.setting("local_check") == "on" and self.counter.value <= 0:
             return False
         self._sell(order, self.counter.take(self.name))
         return True
@@ -114,7 +114,7 @@ class PnCounterReplica(Replica[PnCounter]):
         return OK, {}
 
     async def _sync(self) -> None:
-        if self._process.toggle("tells") == "state":
+        if self._process.setting("tells") == "state":
             await super()._sync()
             return
         sold = self.counter.taken.get(self.name, 0) - self._acked_sales
@@ -126,7 +126,7 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
     """A replica backed by a bounded counter (escrow). The shop sells only units that it has rights to."""
 
     async def sell(self, order: str) -> bool:
-        if self.counter.rights_of(self.name) == 0 and self._process.toggle("rights_transfer") == "on":
+        if self.counter.rights_of(self.name) == 0 and self._process.setting("rights_transfer") == "on":
             await self._request_rights()
         decremented = self.counter.take(self.name)
         if decremented is not None:
@@ -148,8 +148,8 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
         """Request more rights from the peer."""
         try:
             self._merge_state((await self._call_peer("lend", to=self.name)).body["state"])
-        except (OutcomeUnknown, Unreached):  # if the transfer did happen, the next sync delivers it
-            if self._process.toggle("reclaim") == "when_silent":
+        except (OutcomeUnknown, RequestNotSent):  # if the transfer did happen, the next sync delivers it
+            if self._process.setting("reclaim") == "when_silent":
                 self._take_over_rights(self._process.args["peer"])
 
     def _take_over_rights(self, peer: str) -> None:

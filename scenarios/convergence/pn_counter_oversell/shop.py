@@ -26,7 +26,7 @@ from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, P
 from scenarios.convergence.pn_counter_oversell.raft_inventory import RaftInventory
 from scenarios.convergence.pn_counter_oversell.replicated import BoundedCounterReplica, C, PnCounterReplica
 from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
-from scenarios.kit.calls import OK, Caller, Handler, serve
+from scenarios.kit.calls import OK, Handler, RpcClient, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
@@ -56,12 +56,12 @@ class CentralInventory(Inventory, Protocol):
 
 
 async def main(process: Process) -> None:
-    database = ShopDatabase(process.work / f"{process.name}.sqlite")
+    database = ShopDatabase(process.work_dir / f"{process.name}.sqlite")
     inventory, methods = await _open_inventory(process, database)
     shop = Shop(process, inventory, database)
-    await serve(process.socket_of(process.name), {**methods, "buy": shop.buy, "look": shop.read_stock}, process.tasks)
-    process.tasks.create_task(shop.forward_orders(Caller(process.socket_of(WAREHOUSE))))
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {**methods, "buy": shop.buy, "look": shop.read_stock}, process.tasks)
+    process.tasks.create_task(shop.forward_orders(RpcClient(process.socket_path(WAREHOUSE))))
+    await process.serve_forever()
 
 
 async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Inventory, dict[str, Handler]]:
@@ -73,7 +73,7 @@ async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Inv
         return central, {}
     replica = (
         PnCounterReplica(process, database, _with_initial_stock(PnCounter(), units))
-        if process.toggle("inventory") == "pn"
+        if process.setting("inventory") == "pn"
         else BoundedCounterReplica(process, database, _with_initial_stock(BoundedCounter(), units))
     )
     process.tasks.create_task(replica.sync_forever())
@@ -83,9 +83,9 @@ async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Inv
 async def _open_central(process: Process) -> CentralInventory | None:
     """Connect to the central inventory. Return None if each shop has its own replica."""
     timeout_ms = process.args["patience_ms"]
-    if process.toggle("inventory") == "cp":
+    if process.setting("inventory") == "cp":
         return RaftInventory(await open_kv(process, RAFT_BACKEND, timeout_ms=timeout_ms), process.key_prefix)
-    if process.toggle("inventory") == "redis":
+    if process.setting("inventory") == "redis":
         # Imported lazily: the Redis client takes longer to load than the rest of the shop.
         from cluster.backends.redis.client import RedisClient
         from scenarios.convergence.pn_counter_oversell.redis_inventory import RedisInventory
@@ -136,7 +136,7 @@ class Shop:
         except Refused:
             return UNAVAILABLE, {}
 
-    async def forward_orders(self, warehouse: Caller) -> None:
+    async def forward_orders(self, warehouse: RpcClient) -> None:
         """Forward each confirmed order to the warehouse, retrying until it is acknowledged."""
         while True:
             await self._order_confirmed.wait()

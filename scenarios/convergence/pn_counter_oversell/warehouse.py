@@ -19,8 +19,8 @@ from scenarios.kit.process import Process
 
 async def main(process: Process) -> None:
     warehouse = Warehouse(round(process.args["units"]), Ledger.open(process.ledger_path, process.tasks))
-    await serve(process.socket_of(process.name), {"pack": warehouse.pack}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"pack": warehouse.pack}, process.tasks)
+    await process.serve_forever()
 
 
 class Warehouse:

@@ -171,7 +171,7 @@ class LabDriver:
             violations,
             self.settings,
             "",
-            self._spec.drill.shown_by,
+            self._spec.drill.evidence_logs,
             round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3),
         )
 
@@ -209,7 +209,7 @@ class LabDriver:
             diagnosis = last_diagnosis(self._journal.actions)
             if diagnosis is None:
                 raise UsageError("repair: diagnose the root cause first, so that the crew knows what to repair")
-            self._spawn(self._repair(diagnosis.deed, len(self._journal.actions)))
+            self._spawn(self._repair(diagnosis.action, len(self._journal.actions)))
             return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
         self._spawn(self._submit_operation(name, value))
         return "applied immediately"
@@ -244,9 +244,9 @@ class LabDriver:
         if correct:
             await self._session.submit("heal")
         result = "fault repaired" if correct else "no such fault found"
-        self._observer.write("crew", f"{result}: {diagnosis.what}", self._view.now_us)
+        self._observer.write("crew", f"{result}: {diagnosis.argument}", self._view.now_us)
         actions = self._journal.actions
-        actions[index] = replace(actions[index], effect=f"repair crew: {result}", delayed_until_s=self._journal.now_s())
+        actions[index] = replace(actions[index], result=f"repair crew: {result}", delayed_until_s=self._journal.now_s())
         self._journal.announce(f"repair crew: {result}")
 
     async def _submit_operation(self, name: str, node: str) -> None:

@@ -17,8 +17,8 @@ import msgspec
 
 from cluster.core.types import NodeId
 from scenarios.card.diagnoses import Diagnosis
-from scenarios.card.model import Drill, IncidentSpec, ScenarioInfo, SeedRow, SettingSpec, VerdictRule
-from scenarios.card.processes import Proc
+from scenarios.card.model import DrillSpec, IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
+from scenarios.card.processes import ProcessSpec
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
@@ -218,27 +218,27 @@ def build_spec(seed: int) -> IncidentSpec:
     kind = KINDS[fault.kind]
     return IncidentSpec(
         scenario=ScenarioInfo(LAB, 0, fault.description, "Lab cluster", "agreement", 600.0, ""),
-        seed=SeedRow(
+        report=OriginalReport(
             "", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()
         ),
-        proc=tuple(Proc(node, "cluster.node") for node in NODES),
-        toggle=_operator_settings(),
+        processes=tuple(ProcessSpec(node, "cluster.node") for node in NODES),
+        settings=_operator_settings(),
         verdict=VerdictRule("a second during which an alert was firing", 1),
-        drill=Drill(
-            alerts=(),
-            diagnosis=tuple(_diagnoses(fault)),
-            right_actions=kind.action_items,
-            telltale=kind.symptom,
+        drill=DrillSpec(
+            alert_descriptions=(),
+            diagnoses=tuple(_diagnoses(fault)),
+            fixing_actions=kind.action_items,
+            key_evidence=kind.symptom,
             hints=(
                 WHERE_TO_LOOK,
                 f"{kind.symptom[:1].upper()}{kind.symptom[1:]}.",
                 f"Look at {join_nodes(fault.nodes)}.",
             ),
-            shown_by=tuple(f"trace/{node}" for node in fault.nodes),
+            evidence_logs=tuple(f"trace/{node}" for node in fault.nodes),
             lesson=kind.lesson,
             reference="",
-            par_detect_s=20.0,
-            par_recover_s=25.0,
+            target_detect_s=20.0,
+            target_recover_s=25.0,
         ).completed(),
     )
 
@@ -270,4 +270,4 @@ def _operator_settings() -> tuple[SettingSpec, ...]:
 
 
 def _operator_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:
-    return SettingSpec(name, (NO, *values), NO, NO, help, hot=True)
+    return SettingSpec(name, (NO, *values), NO, NO, help, is_live=True)

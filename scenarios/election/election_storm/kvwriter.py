@@ -34,7 +34,7 @@ async def main(process: Process) -> None:
     timeout_ms = process.args["timeout_ms"]
     kv = await open_kv(process, BACKEND, timeout_ms=timeout_ms, attempt_ms=timeout_ms)
     writer = Writer(process, kv)
-    await process.go()
+    await process.wait_for_start()
     await writer.run()
 
 

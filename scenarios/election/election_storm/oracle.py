@@ -22,7 +22,7 @@ from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.history_checker import LINEARIZABLE, KeyViolation
 from cluster.check.history_checker import check_history as judge_operations
 from cluster.check.operations import Operations, build_operations
-from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, RecordsBroken
+from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RecordsDamaged, RunParams
 
 WRITERS = ("w1", "w2", "w3")
 NODES = ("kv1", "kv2", "kv3", "kv4", "kv5")
@@ -44,7 +44,7 @@ class Flap(msgspec.Struct, frozen=True):
         return self.start_ns <= at_ns < self.end_ns
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that writes stayed available during the network flap and that the history is linearizable."""
     history = sorted((line for writer in WRITERS for line in records.history(writer)), key=lambda line: line["time"])
     flap = _find_flap(records, params.scale)
@@ -63,14 +63,14 @@ def judge(records: Records, params: Params) -> Judgement:
     if result.verdict != LINEARIZABLE and not violations:
         coverage["the linearizability check was conclusive"] = False
     if flap is None:
-        return Judgement(tuple(violations), coverage, {})
+        return OracleResult(tuple(violations), coverage, {})
     gaps = list(_find_gaps(history, flap, MIN_GAP_MS * params.scale * 1e6))
     unavailable_ns = sum(gap_end.data["time"] - gap_start.data["time"] for gap_start, gap_end in gaps)
     if unavailable_ns > MAX_UNAVAILABLE_MS * params.scale * 1e6:
         violations += [
             evidence for gap in gaps for evidence in _gap_evidence(*gap, flap, MIN_GAP_MS * params.scale * 1e6)
         ]
-    return Judgement(
+    return OracleResult(
         tuple(violations), coverage, {"no_write_s": round(unavailable_ns / 1e9, 2), **_metrics(records, history, flap)}
     )
 
@@ -78,7 +78,7 @@ def judge(records: Records, params: Params) -> Judgement:
 def _find_flap(records: Records, scale: float) -> Flap | None:
     """Return the interval between the slow-link fault taking effect on all nodes and ending on all nodes."""
     # Use only the incident spec's faults, not manually injected ones.
-    latency_faults = [line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND]
+    latency_faults = [line for line in records.fault_log() if line["do"] == "slow" and line["on"] != MANUAL_TRIGGER]
     phases = {line["phase"]: line for line in latency_faults if line["ms"] >= FLAP_MS * scale}
     if "landed" not in phases or "ended" not in phases:
         return None
@@ -167,7 +167,7 @@ def _to_checker_operations(history: list[Line]) -> Operations:
     try:
         return build_operations([_to_checker_entry(number, line) for number, line in enumerate(history, 1)], "kv")
     except Malformed as malformed:
-        raise RecordsBroken(history[malformed.line - 1].where, malformed.reason) from None
+        raise RecordsDamaged(history[malformed.line - 1].where, malformed.reason) from None
 
 
 def _linearizability_evidence(result: KeyViolation, history: list[Line]) -> Evidence:

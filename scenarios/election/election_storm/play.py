@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 WRITERS = ("w1", "w2", "w3")
 KEY_COUNT = 12
@@ -36,7 +36,7 @@ def _operation(writer: str, number: int, rng: random.Random) -> dict[str, Any]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="timeouts above the round-trip time, without CheckQuorum",
         overrides={"election_ms": "300", "spread": "wide", "heartbeat": "T/3"},
         expect="PASS",
@@ -45,32 +45,32 @@ METAMORPHIC = (
             "and followers tolerate a heartbeat that is two intervals late"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="longer timeout, narrow range, heartbeat just below the timeout",
         overrides={"election_ms": "300", "heartbeat": "T*0.9"},
         expect="PASS",
         why="every append acts as a heartbeat, so this misconfiguration matters only when no client is writing",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="PreVote with a running leader",
         overrides={"prevote": "on"},
         expect="PASS",
         why="a pre-vote that times out does not increment the term, so the leader does not step down",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="PreVote with a leader crash",
         overrides={"prevote": "on", "kill_leader": "on"},
         expect="FAIL",
-        min_v=12,
+        min_violations=12,
         why="every pre-vote times out, so no new leader is elected in the remaining 7 s of the flap",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="highly variable latency",
         overrides={"flap": "0to50"},
         expect="FAIL",  # no min_v: across twelve runs, the time without a leader varied from 3.5 to 10 s
         why="an occasional fast round trip elects a leader, and the next late heartbeat starts another election",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="highly variable latency with long timeouts",
         overrides={"flap": "0to50", "election_ms": "300", "spread": "wide", "heartbeat": "T/3"},
         expect="PASS",

@@ -25,38 +25,38 @@ _DELETE = "return redis.call('del', KEYS[1])"
 class Holds(OwnedRedisKeys):
     """Operations on holds and worker leases. Units have names such as "sku3.u1"."""
 
-    async def take(self, unit: str, owner: str, ttl_ms: int | None) -> bool:
+    async def acquire(self, unit: str, owner: str, ttl_ms: int | None) -> bool:
         """Acquire a hold. Return False if the unit is already held. Without `ttl_ms`, the hold never expires."""
         if ttl_ms is None:
-            return bool(await self._port.script(_ACQUIRE, (self._key(unit),), owner))
-        return bool(await self._port.script(_ACQUIRE_WITH_TTL, (self._key(unit),), owner, ttl_ms))
+            return bool(await self._client.script(_ACQUIRE, (self._key(unit),), owner))
+        return bool(await self._client.script(_ACQUIRE_WITH_TTL, (self._key(unit),), owner, ttl_ms))
 
     async def extend(self, unit: str, ttl_ms: int, owner: str | None) -> bool:
         """Reset the hold's TTL. Return False if there is no matching hold."""
         script, owner_args = (_EXPIRE, ()) if owner is None else (EXTEND, (owner,))
-        return bool(await self._port.script(script, (self._key(unit),), *owner_args, ttl_ms))
+        return bool(await self._client.script(script, (self._key(unit),), *owner_args, ttl_ms))
 
-    async def drop(self, unit: str, owner: str | None) -> bool:
+    async def release(self, unit: str, owner: str | None) -> bool:
         """Release a hold. Return False if there is no matching hold."""
         script, owner_args = (_DELETE, ()) if owner is None else (RELEASE, (owner,))
-        return bool(await self._port.script(script, (self._key(unit),), *owner_args))
+        return bool(await self._client.script(script, (self._key(unit),), *owner_args))
 
     async def owner_of(self, unit: str) -> str | None:
         """Return the owner token of a unit's hold, or None if the unit is not held."""
-        return await self._port.get(self._key(unit))
+        return await self._client.get(self._key(unit))
 
     async def held_units(self) -> list[str]:
         """Return all units that are currently held."""
         prefix_length = len(self._key(""))
-        return [key[prefix_length:] for key in await self._port.keys(self._key(""))]
+        return [key[prefix_length:] for key in await self._client.keys(self._key(""))]
 
     async def renew_lease(self, life: str, ttl_ms: int) -> None:
         """Renew a worker's lease for `ttl_ms`. `life` identifies the worker process, as in "w1/4711"."""
-        await self._port.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{life}",), ttl_ms)
+        await self._client.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{life}",), ttl_ms)
 
     async def has_lease(self, life: str) -> bool:
         """Return whether the worker process `life` has a lease that has not expired."""
-        return await self._port.get(f"{self._prefix}{_LEASE_PREFIX}{life}") is not None
+        return await self._client.get(f"{self._prefix}{_LEASE_PREFIX}{life}") is not None
 
     def _key(self, unit: str) -> str:
         return f"{self._prefix}{HOLD_PREFIX}{unit}"

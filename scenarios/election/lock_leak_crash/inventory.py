@@ -29,8 +29,8 @@ async def main(process: Process) -> None:
         round(process.args["skus"]), round(process.args["units"]), Ledger.open(process.ledger_path, process.tasks)
     )
     methods = {name: getattr(inventory, name) for name in ("stock", "held", "sell", "end", "refuse")}
-    await serve(process.socket_of(process.name), methods, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), methods, process.tasks)
+    await process.serve_forever()
 
 
 class Inventory:

@@ -20,7 +20,7 @@ and w1's product was requested repeatedly afterwards.
 from __future__ import annotations
 
 from cluster.check.once import repeats
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 CRASHED_WORKER = "w1"
 SKU = "sku3"
@@ -32,7 +32,7 @@ _HOLD_END_KINDS = ("sold", "released", "lost", "reaped")
 _NEVER = 2**63
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that no hold leaked after the crash and that no unit was held or sold twice."""
     ledger = records.ledger("inventory")
     dump = records.ledger("dump")
@@ -65,9 +65,9 @@ def judge(records: Records, params: Params) -> Judgement:
         "refused": sum(line["kind"] == "refused" for line in ledger),
         "keys_at_end": sum(line["kind"] == "key" for line in dump),
     }
-    expected = {purchase["id"] for purchase in records.truth()["workload"]}
+    expected = {purchase["id"] for purchase in records.generated_input()["workload"]}
     finished = {"every purchase has a recorded outcome": expected <= _outcomes(records.history("shopper")).keys()}
-    return Judgement(violations, coverage, metrics, finished=finished)
+    return OracleResult(violations, coverage, metrics, finished=finished)
 
 
 class _HoldSpan:
@@ -101,7 +101,7 @@ def _exit_times(records: Records) -> dict[str, int]:
     """Map each worker process (`w1/4711`) to the time at which the supervisor recorded its exit."""
     return {
         f"{line['process']}/{line['pid']}": line["mono_ns"]
-        for line in records.supervisor()
+        for line in records.supervisor_log()
         if line["event"] == "exited"
     }
 
@@ -113,8 +113,8 @@ def _owner_exit_ns(owner: str, exit_times: dict[str, int]) -> int:
 
 def _crash_time_ns(records: Records) -> int:
     """Return w1's first exit time, or `_NEVER` if no fault was injected into it."""
-    was_faulted = any(line["target"] == CRASHED_WORKER and line["phase"] == "landed" for line in records.faults())
-    exits = records.deaths(CRASHED_WORKER)
+    was_faulted = any(line["target"] == CRASHED_WORKER and line["phase"] == "landed" for line in records.fault_log())
+    exits = records.exit_times_ns(CRASHED_WORKER)
     return exits[0] if was_faulted and exits else _NEVER
 
 

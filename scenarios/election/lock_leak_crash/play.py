@@ -16,7 +16,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 UNITS = 5
 HELD_SKU = "sku3"
@@ -51,57 +51,57 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="TTL without a heartbeat",
         overrides={"ttl": "2s"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="no stock stays locked, but a reservation expires 2 s into a 5 s checkout, so the unit is sold twice",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="TTL and owner check, without a heartbeat",
         overrides={"ttl": "2s", "owner_token": "on"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="the unit is sold only once, but two shoppers had reserved it at the same time",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="TTL and heartbeat",
         overrides={"ttl": "2s", "heartbeat": "on"},
         expect="PASS",
         why="running workers renew their reservations, and the crashed worker's reservations expire",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="exit handler and SIGKILL",
         overrides={"crash_cleanup": "atexit"},
         expect="FAIL",
-        min_v=UNITS,
+        min_violations=UNITS,
         why="no cleanup code runs after SIGKILL",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="exit handler and SIGTERM",
         overrides={"crash_cleanup": "atexit", "crash": "term"},
         expect="PASS",
         why="the worker handles the signal and releases its reservations",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="SIGTERM without an exit handler",
         overrides={"crash": "term"},
         expect="FAIL",
-        min_v=UNITS,
+        min_violations=UNITS,
         why="the worker does not handle the signal, so its reservations are never released",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="cleanup by other workers",
         overrides={"crash_cleanup": "reaper"},
         expect="PASS",
         why=("each worker has a lease, and other workers release its reservations when that lease expires"),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="separate SETNX and EXPIRE",
         overrides={"ttl": "2s", "heartbeat": "on", "atomic": "off", "crash": "midway"},
         expect="FAIL",
-        min_v=UNITS,
+        min_violations=UNITS,
         why="a crash between the two commands leaves the lock without a TTL",
     ),
 )

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 
 from scenarios.election.lock_leak_crash.holds import Holds
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 
 RENEWALS_PER_TTL = 4  # lease renewals per lease TTL
 
@@ -24,7 +24,7 @@ class Reaper:
     is the TTL of its lease.
     """
 
-    def __init__(self, life: str, holds: Holds, inventory: Caller, alive_ms: float) -> None:
+    def __init__(self, life: str, holds: Holds, inventory: RpcClient, alive_ms: float) -> None:
         self._worker_id = life
         self._holds = holds
         self._inventory = inventory
@@ -46,5 +46,5 @@ class Reaper:
             owner = await self._holds.owner_of(unit)
             if owner is None or await self._holds.has_lease(owner.rpartition("/")[0]):
                 continue
-            if await self._holds.drop(unit, owner):
+            if await self._holds.release(unit, owner):
                 await self._inventory.call("end", how="reaped", unit=unit, owner=owner)

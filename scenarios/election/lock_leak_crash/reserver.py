@@ -26,7 +26,7 @@ from typing import Any
 
 from scenarios.election.lock_leak_crash.holds import Holds
 from scenarios.election.lock_leak_crash.reaper import Reaper
-from scenarios.kit.calls import OK, Caller, serve
+from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
 
 NO_UNIT_AVAILABLE = 409
@@ -35,20 +35,20 @@ HOLD_LOST = 410
 
 async def main(process: Process) -> None:
     holds = await Holds.open(process.backends["redis"][0], process.key_prefix)
-    inventory = Caller(process.socket_of("inventory"))  # connects lazily, because servers start in any order
+    inventory = RpcClient(process.socket_path("inventory"))  # connects lazily, because servers start in any order
     worker = Reserver(process, holds, inventory)
-    if process.toggle("crash_cleanup") == "reaper":
+    if process.setting("crash_cleanup") == "reaper":
         await Reaper(worker.worker_id, holds, inventory, process.args["alive_ms"]).open(process.tasks)
-    if process.toggle("crash_cleanup") == "atexit":
+    if process.setting("crash_cleanup") == "atexit":
         worker.install_sigterm_handler()
-    await serve(process.socket_of(process.name), {"purchase": worker.purchase}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"purchase": worker.purchase}, process.tasks)
+    await process.serve_forever()
 
 
 class Reserver:
     """The worker's RPC handler for shoppers, and the holds that it has in progress."""
 
-    def __init__(self, process: Process, holds: Holds, inventory: Caller) -> None:
+    def __init__(self, process: Process, holds: Holds, inventory: RpcClient) -> None:
         self._process = process
         self._holds = holds
         self._inventory = inventory
@@ -82,14 +82,14 @@ class Reserver:
             if (await self._inventory.call("held", unit=unit, owner=owner, purchase=purchase)).status == OK:
                 return str(unit)
             # The unit was sold between reading the stock and taking the hold.
-            await self._holds.drop(unit, self._owner_to_compare(owner))
+            await self._holds.release(unit, self._owner_to_compare(owner))
         return None
 
     async def _take_hold(self, unit: str, owner: str) -> bool:
         """Try to acquire a hold, in one command or two as the `atomic` setting specifies."""
         ttl_ms = self._ttl_ms()
-        atomic = self._process.toggle("atomic") == "on"
-        if not await self._holds.take(unit, owner, ttl_ms if atomic else None):
+        atomic = self._process.setting("atomic") == "on"
+        if not await self._holds.acquire(unit, owner, ttl_ms if atomic else None):
             return False
         self._process.trace("hold.taken", unit=unit, owner=owner)
         if not atomic:
@@ -107,7 +107,7 @@ class Reserver:
             await self._inventory.call("end", how="lost", unit=unit, owner=owner, purchase=purchase)
             return HOLD_LOST, {}
         await self._inventory.call("sell", unit=unit, owner=owner, purchase=purchase)
-        await self._holds.drop(unit, self._owner_to_compare(owner))
+        await self._holds.release(unit, self._owner_to_compare(owner))
         return OK, {"unit": unit}
 
     @asynccontextmanager
@@ -123,7 +123,7 @@ class Reserver:
         while True:
             await asyncio.sleep(self._process.args["ttl_ms"] / 3_000)
             ttl_ms = self._ttl_ms()
-            if ttl_ms is not None and self._process.toggle("heartbeat") == "on":
+            if ttl_ms is not None and self._process.setting("heartbeat") == "on":
                 await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
 
     def install_sigterm_handler(self) -> None:
@@ -140,13 +140,13 @@ class Reserver:
             checkout.cancel()
         for unit, (owner, _) in held:
             await self._inventory.call("end", how="released", unit=unit, owner=owner)
-            await self._holds.drop(unit, owner)
+            await self._holds.release(unit, owner)
         asyncio.get_running_loop().remove_signal_handler(signal.SIGTERM)
         signal.raise_signal(signal.SIGTERM)  # so that the supervisor sees the original signal
 
     def _ttl_ms(self) -> int | None:
-        return round(self._process.args["ttl_ms"]) if self._process.toggle("ttl") == "2s" else None
+        return round(self._process.args["ttl_ms"]) if self._process.setting("ttl") == "2s" else None
 
     def _owner_to_compare(self, owner: str) -> str | None:
         """Return the owner token to check, or None if `owner_token` is off."""
-        return owner if self._process.toggle("owner_token") == "on" else None
+        return owner if self._process.setting("owner_token") == "on" else None

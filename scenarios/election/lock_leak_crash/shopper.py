@@ -13,12 +13,12 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
 
 
 async def main(process: Process) -> None:
-    await process.go()
+    await process.wait_for_start()
     start_s = asyncio.get_running_loop().time()
     async with asyncio.TaskGroup() as shoppers:
         for purchase in process.args["purchases"]:
@@ -32,12 +32,12 @@ async def _purchase(process: Process, purchase: dict[str, Any], at_s: float) -> 
     await asyncio.sleep(at_s - asyncio.get_running_loop().time())
     value = {"purchase": purchase["id"], "sku": purchase["sku"], "worker": purchase["worker"]}
     index = process.history.invoke("purchase", value)
-    worker = Caller(process.socket_of(purchase["worker"]))
+    worker = RpcClient(process.socket_path(purchase["worker"]))
     try:
         response = await worker.call(
             "purchase", purchase=purchase["id"], sku=purchase["sku"], checkout=purchase["checkout"]
         )
-    except Unreached as error:
+    except RequestNotSent as error:
         process.history.fail(index, "purchase", {**value, "error": str(error)})
         return
     except OutcomeUnknown as error:

@@ -29,10 +29,10 @@ RESOURCE = "mail"
 
 async def main(process: Process) -> None:
     ledger = Ledger.open(process.ledger_path, process.tasks)
-    mailer = Mailer(ledger, fencing=lambda: process.toggle("fencing") == "on")
+    mailer = Mailer(ledger, fencing=lambda: process.setting("fencing") == "on")
     methods = {name: getattr(mailer, name) for name in ("began", "fence", "state", "execute")}
-    await serve(process.socket_of(process.name), methods, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), methods, process.tasks)
+    await process.serve_forever()
 
 
 class Mailer:

@@ -17,36 +17,40 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.check.once import repeats
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 OLD_LEADER = "s1"
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every scheduled email was sent exactly once."""
-    jobs = records.truth()["workload"]
+    jobs = records.generated_input()["workload"]
     ledger = records.ledger("mailer")
     delivered = [line for line in ledger if line["kind"] == "delivered"]
     rejected = [line for line in ledger if line["kind"] == "rejected"]
     fix_checks: dict[str, bool] = {}
     coverage = {
         "s1 was paused for longer than the lock TTL": _longest_pause_ms(records)
-        > float(params.toggles["ttl_ms"]) * params.scale,
+        > float(params.settings["ttl_ms"]) * params.scale,
         "the network was partitioned": any(
-            line["do"] == "cut" and line["phase"] == "landed" for line in records.faults()
+            line["do"] == "cut" and line["phase"] == "landed" for line in records.fault_log()
         ),
     }
-    if params.toggles["lock"] == "raft" or params.toggles["replication"] == "async":
+    if params.settings["lock"] == "raft" or params.settings["replication"] == "async":
         coverage["another scheduler sent email while s1 was paused"] = bool(_sent_during_pause(records, delivered))
-    if params.toggles["stop"] == "before_execute":
+    if params.settings["stop"] == "before_execute":
         coverage["s1 sent a request after it resumed"] = bool(records.sent_after_pause(OLD_LEADER))
-    if params.toggles["lock"] == "redis" and params.toggles["replication"] == "async":
+    if params.settings["lock"] == "redis" and params.settings["replication"] == "async":
         coverage["two leaders were active at the same time"] = _senders_alternated(delivered)
-    if (params.toggles["lock"], params.toggles["fencing"], params.toggles["stop"]) == ("raft", "on", "before_execute"):
+    if (params.settings["lock"], params.settings["fencing"], params.settings["stop"]) == (
+        "raft",
+        "on",
+        "before_execute",
+    ):
         fix_checks["the mailer rejected s1's request after the pause"] = any(
             line["caller"] == OLD_LEADER for line in rejected
         )
-    all_done = records.all_done()
+    all_done = records.all_clients_finished()
     violations = (*_duplicate_emails(delivered), *_missing_and_unexpected(jobs, delivered, all_done=all_done))
     callers = {line["caller"] for line in delivered}
     metrics: dict[str, int | float] = {
@@ -55,7 +59,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "callers": len(callers),
         "pause_ms": round(_longest_pause_ms(records), 1),
     }
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished={"all schedulers finished": all_done})
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished={"all schedulers finished": all_done})
 
 
 def _duplicate_emails(delivered: list[Line]) -> list[Evidence]:

@@ -16,7 +16,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 PERIODIC_JOBS = 19
 NEWSLETTER_SLOT = 11
@@ -42,58 +42,58 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="Raft lock without fencing",
         overrides={"lock": "raft"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "the lock has one holder at a time, "
             "but the old leader resumes and sends the slot 4 email without rechecking the lock"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fencing with Redis tokens",
         overrides={"fencing": "on"},
         expect="FAIL",
-        min_v=BATCHES * RECIPIENTS_PER_BATCH,
+        min_violations=BATCHES * RECIPIENTS_PER_BATCH,
         why="both primaries count up from the same value, so the two leaders get equal tokens and neither is rejected",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redis lock with WAIT 1",
         overrides={"replication": "wait1"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "no leader is elected during the partition, so the newsletter is late but sent once; "
             "the old leader still causes one duplicate email"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="longer lock TTL",
         overrides={"ttl_ms": "6000"},
         expect="FAIL",
-        min_v=BATCHES * RECIPIENTS_PER_BATCH,
+        min_violations=BATCHES * RECIPIENTS_PER_BATCH,
         why="a longer TTL only delays the election of the second leader",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="phi accrual failure detector",
         overrides={"detector": "phi"},
         expect="FAIL",
-        min_v=BATCHES * RECIPIENTS_PER_BATCH,
+        min_violations=BATCHES * RECIPIENTS_PER_BATCH,
         why="no failure detector can distinguish a crashed primary from a partitioned one",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Raft lock and fencing, without checking what was sent",
         overrides={"lock": "raft", "fencing": "on", "stop": "before_record"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "the slot 4 email was sent but not logged, "
             "so the new leader resends it with a higher token; fencing does not deduplicate"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Raft lock and fencing, checking what was sent",
         overrides={"lock": "raft", "fencing": "on", "fence_on_acquire": "on", "stop": "before_record"},
         expect="PASS",

@@ -32,7 +32,7 @@ from cluster.core.errors import FaultlineError
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS
 from cluster.workload.run_clock import now_us
-from scenarios.kit.calls import OK, Caller, serve
+from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
 
 PRIMARY = "redis"
@@ -41,9 +41,9 @@ DETECTOR_ALGORITHMS = {"fixed": "timeout", "phi": "akka"}  # `detector` setting 
 
 async def main(process: Process) -> None:
     promoter = Promoter(process)
-    await serve(process.socket_of(process.name), {"opinion": promoter.opinion}, process.tasks)
+    await serve(process.socket_path(process.name), {"opinion": promoter.opinion}, process.tasks)
     process.tasks.create_task(promoter.monitor_primary())
-    await process.for_ever()
+    await process.serve_forever()
 
 
 class Promoter:
@@ -57,7 +57,7 @@ class Promoter:
         self._replica = RedisClient(urls[1])
         self._replica_address = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
-        self._other_monitors = [Caller(process.socket_of(name)) for name in args["others"]]
+        self._other_monitors = [RpcClient(process.socket_path(name)) for name in args["others"]]
         self._detectors = {
             kind: _build_detector(decider, args["probe_ms"], args["timeout_ms"])
             for kind, decider in DETECTOR_ALGORITHMS.items()
@@ -78,7 +78,7 @@ class Promoter:
             if not self._promoted and self._is_primary_down() and await self._majority_agrees():
                 await self._promote()
             elif self._promoted and is_primary and self._process.args["speaks"]:
-                await self._old_primary.follow(
+                await self._old_primary.replicate_from(
                     str(self._replica_address.hostname), int(self._replica_address.port or 0)
                 )
                 self._process.trace("monitor.demoted")
@@ -92,7 +92,7 @@ class Promoter:
         """Return whether the old primary reports the primary role, or None if it does not respond."""
         try:
             async with asyncio.timeout(self._probe_s):
-                return await self._old_primary.primary()
+                return await self._old_primary.is_primary()
         except (RedisError, OSError, TimeoutError):
             return None
 
@@ -102,7 +102,7 @@ class Promoter:
         self._process.trace("monitor.promoted")
 
     def _is_primary_down(self) -> bool:
-        detector = self._detectors[self._process.toggle("detector")]
+        detector = self._detectors[self._process.setting("detector")]
         detector.check(now_us())
         return not detector.alive(PRIMARY)
 
@@ -110,7 +110,7 @@ class Promoter:
         votes = await asyncio.gather(*map(self._request_vote, self._other_monitors))
         return 2 * (1 + sum(votes)) > 1 + len(self._other_monitors)
 
-    async def _request_vote(self, other: Caller) -> bool:
+    async def _request_vote(self, other: RpcClient) -> bool:
         """Return whether another monitor suspects the primary. A missing response counts as no."""
         try:
             return bool((await other.call("opinion", within_ms=1_000 * self._probe_s)).body["down"])

@@ -86,7 +86,7 @@ class RedisLeaderStore:
         for server in tuple(self._servers):
             try:
                 async with asyncio.timeout(TIMEOUT_S):
-                    if not await server.primary():
+                    if not await server.is_primary():
                         continue
                     result = await request(server)
             except (RedisError, OSError, TimeoutError):

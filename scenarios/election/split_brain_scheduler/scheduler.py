@@ -25,15 +25,15 @@ from typing import Any
 
 from cluster.core.errors import FaultlineError
 from scenarios.election.split_brain_scheduler.duty import LeaderStore, open_leader_store
-from scenarios.kit.calls import OK, Caller
+from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
 from scenarios.lines import now_ns
 
 
 async def main(process: Process) -> None:
     store = await open_leader_store(process, process.args["lock"], replicated=process.args["replicated"] == "wait1")
-    mailer = await Caller.connect(process.socket_of("mailer"))
-    await process.go()
+    mailer = await RpcClient.connect(process.socket_path("mailer"))
+    await process.wait_for_start()
     start_ns = (await mailer.call("began")).body["mono_ns"]
     await Scheduler(process, store, mailer, start_ns).run()
 
@@ -41,7 +41,7 @@ async def main(process: Process) -> None:
 class Scheduler:
     """One scheduler's election loop and job execution. `start_ns` is the start time of slot 0."""
 
-    def __init__(self, process: Process, store: LeaderStore, mailer: Caller, start_ns: int) -> None:
+    def __init__(self, process: Process, store: LeaderStore, mailer: RpcClient, start_ns: int) -> None:
         self._process = process
         self._store = store
         self._mailer = mailer
@@ -102,7 +102,7 @@ class Scheduler:
 
     async def _load_sent_batches(self, token: int) -> dict[str, set[int]] | None:
         """Return the batches already sent per job, or None if the token is stale or the job log is unreachable."""
-        if self._process.toggle("fence_on_acquire") == "on":
+        if self._process.setting("fence_on_acquire") == "on":
             if (await self._mailer.call("fence", token=token, caller=self._process.name)).status != OK:
                 return None
             return {entry: set(batches) for entry, batches in (await self._mailer.call("state")).body["sent"].items()}

@@ -24,5 +24,5 @@ async def main(process: Process) -> None:
         await asyncio.sleep(check_s)
         return OK, {"fraud": False}
 
-    await serve(process.socket_of(process.name), {"check": check}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"check": check}, process.tasks)
+    await process.serve_forever()

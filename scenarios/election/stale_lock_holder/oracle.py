@@ -11,15 +11,15 @@ pause.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 OLD_HOLDER = "w1"
 NEW_HOLDER = "w2"
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every order was charged exactly once."""
-    orders = [order["id"] for order in records.truth()["workload"]]
+    orders = [order["id"] for order in records.generated_input()["workload"]]
     ledger = records.ledger("payd")
     charged = [line for line in ledger if line["kind"] == "charged"]
     rejected = [line for line in ledger if line["kind"] == "rejected"]
@@ -30,12 +30,14 @@ def judge(records: Records, params: Params) -> Judgement:
         "w1 sent a charge for every order after its pause": bool(orders)
         and set(orders) == {line["value"]["order"] for line in late_charges},
     }
-    if params.toggles["fencing"] == "on":
+    if params.settings["fencing"] == "on":
         fenced = {line["order"] for line in rejected if line["caller"] == OLD_HOLDER}
         fix_checks["payd received and rejected every late charge"] = bool(orders) and set(orders) == fenced
-    finished = {"both workers finished all orders": records.all_done()}
+    finished = {"both workers finished all orders": records.all_clients_finished()}
     violations = _violations(
-        orders, charged, expected_charged=set(orders) if records.all_done() else _orders_reported_charged(records)
+        orders,
+        charged,
+        expected_charged=set(orders) if records.all_clients_finished() else _orders_reported_charged(records),
     )
     metrics = {
         "orders": len(orders),
@@ -43,7 +45,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "rejections": len(rejected),
         "late_charges": len(late_charges),
     }
-    return Judgement(violations, coverage, metrics | _pause_metric(records), cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics | _pause_metric(records), fixed=fix_checks, finished=finished)
 
 
 def _violations(orders: list[str], charged: list[Line], *, expected_charged: set[str]) -> tuple[Evidence, ...]:
@@ -71,7 +73,7 @@ def _violations(orders: list[str], charged: list[Line], *, expected_charged: set
             f"{order}: charged but not in the workload",
             subjects=(str(order),),
         )
-        for order in tally.strange  # not in the workload
+        for order in tally.unexpected  # not in the workload
     ]
     return (*duplicates, *missed, *unexpected)
 

@@ -24,23 +24,23 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from scenarios.election.stale_lock_holder.locks import Lock, open_lock
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
 
 
 async def main(process: Process) -> None:
     lock = await open_lock(process.args["lock"], process)
-    payd = await Caller.connect(process.socket_of("payd"))
-    fraud = await Caller.connect(process.socket_of("fraud"))
+    payd = await RpcClient.connect(process.socket_path("payd"))
+    fraud = await RpcClient.connect(process.socket_path("fraud"))
     worker = Worker(process, lock, payd, fraud)
-    await process.go()
+    await process.wait_for_start()
     await worker.run()
 
 
 class Worker:
     """Processes all orders concurrently, one task per order."""
 
-    def __init__(self, process: Process, lock: Lock, payd: Caller, fraud: Caller) -> None:
+    def __init__(self, process: Process, lock: Lock, payd: RpcClient, fraud: RpcClient) -> None:
         self._process = process
         self._lock = lock
         self._payd = payd
@@ -99,7 +99,7 @@ class Worker:
         index = self._process.history.invoke("charge", value)
         try:
             response = await self._payd.call("charge", caller=self._process.name, request=index, **value)
-        except (OutcomeUnknown, Unreached) as error:
+        except (OutcomeUnknown, RequestNotSent) as error:
             self._process.history.info(index, "charge", str(error))
             return False
         if response.status == OK:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 ORDERS = 10
 _FIRST_ORDER_NUMBER = 1_001
@@ -26,52 +26,52 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="fencing alone",
         overrides={"fencing": "on"},
         expect="PASS",
         why="payd rejects stale tokens, whichever service stores the lock",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="shorter lock TTL",
         overrides={"ttl_ms": "500"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="the pause still exceeds the TTL",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="longer lock TTL",
         overrides={"ttl_ms": "2000"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="pauses have no upper bound, so a pause can exceed any TTL",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="lock renewal watchdog",
         overrides={"watchdog": "on"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="the watchdog is paused along with the rest of the process",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="lock check before the write",
         overrides={"check_before_write": "on"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="the pause falls between the check and the write",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Raft lock without fencing",
         overrides={"lock": "raft"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="the cluster agrees that the lease expired, but the paused worker still assumes that it holds the lock",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redlock on five servers",
         overrides={"lock": "redlock5"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="a majority protects the lock from server failures, but the lock still expires while the holder is paused",
     ),
 )

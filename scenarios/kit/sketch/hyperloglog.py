@@ -124,13 +124,13 @@ def from_bytes(data: bytes) -> HyperLogLog:
     return sketch
 
 
-def merge_sketches(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperLogLog:
+def merge_sketches(sketches: Sequence[HyperLogLog], *, check_seeds: bool = True) -> HyperLogLog:
     """Return the union of one or more sketches, at their lowest precision.
 
     Raise `Incompatible` if their hash seeds differ, unless `check_seeds` is false.
     """
     seeds = sorted({sketch.seed for sketch in sketches})
-    if ask_seeds and len(seeds) > 1:
+    if check_seeds and len(seeds) > 1:
         raise Incompatible(f"cannot merge sketches with {len(seeds)} different hash seeds")
     lowest = min(sketch.precision for sketch in sketches)
     return merge_unchecked([sketch.fold(lowest) for sketch in sketches])

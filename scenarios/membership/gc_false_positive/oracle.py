@@ -16,7 +16,7 @@ removed while paused.
 
 from __future__ import annotations
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records, read_from_ns
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, first_dump_ns
 
 WRITERS = ("w1", "w2")
 PAUSED_NODES = ("db3", "db5")
@@ -27,7 +27,7 @@ DETECTION_DEADLINE_MS = 4_000
 MIN_WRITES_DURING_PAUSE = 20  # writes that must be sent to each node during its pause
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that no running node was removed and that no acknowledged write was lost."""
     audit = records.ledger("auditor")
     dumps = [line for line in audit if line["kind"] == "held"]
@@ -35,9 +35,9 @@ def judge(records: Records, params: Params) -> Judgement:
     writes = [line for writer in WRITERS for line in records.history(writer)]
     stored_keys = {cell[0] for dump in dumps for cell in dump["cells"]}
     acked = [line for line in writes if line["type"] == "ok"]
-    dump_ns = read_from_ns(dumps)
+    dump_ns = first_dump_ns(dumps)
     lost = [line for line in acked if line["time"] < dump_ns and line["value"]["key"] not in stored_keys]
-    false_removals = [line for line in removals if records.lives(line["of"], line["decided_ns"])]
+    false_removals = [line for line in removals if records.is_alive_at(line["of"], line["decided_ns"])]
     violations = [_false_removal_evidence(line) for line in false_removals] + [
         _lost_write_evidence(line, dumps) for line in lost
     ]
@@ -50,7 +50,7 @@ def judge(records: Records, params: Params) -> Judgement:
         >= MIN_WRITES_DURING_PAUSE,
         "all other nodes detected the real crash within 4 s": _crash_was_detected(records, params.scale),
     }
-    if _expects_removal(params.toggles):
+    if _expects_removal(params.settings):
         removed_while_paused = any(
             pause.from_ns <= line["decided_ns"] < (pause.until_ns or 0)
             for line in false_removals
@@ -65,7 +65,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "written": len(acked),
         "rows_streamed": sum(line["rows"] for node in SURVIVORS for line in records.trace(node, "store.streamed")),
     }
-    return Judgement(tuple(violations), coverage, metrics, finished=finished)
+    return OracleResult(tuple(violations), coverage, metrics, finished=finished)
 
 
 def _expects_removal(settings: dict[str, str]) -> bool:
@@ -108,7 +108,7 @@ def _writes_during_pauses(records: Records, writes: list[Line], node: str) -> in
 
 def _crash_was_detected(records: Records, scale: float) -> bool:
     """Return whether every surviving node marked the crashed node down before the deadline."""
-    deaths = records.deaths(CRASHED_NODE, killed=True)
+    deaths = records.exit_times_ns(CRASHED_NODE, killed=True)
     if not deaths:
         return False
     detection_window = range(deaths[0], deaths[0] + round(DETECTION_DEADLINE_MS * scale * 1e6))

@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 NODES = 6
 KEYS = 2_700
@@ -37,23 +37,23 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="same timeout, mark down only",
         overrides={"on_suspect": "mark_down"},
         expect="PASS",
         why="a node that is marked down keeps its token ranges and rows, so no data moves when it resumes",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="accrual detector, longer pause, removal on suspicion",
         overrides={"detector": "phi_exponential", "pause_ms": "2500"},
         expect="FAIL",
-        min_v=2,
+        min_violations=2,
         why=(
             "an accrual detector adapts to observed heartbeat intervals, "
             "but it still suspects a node after a long pause"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="timeout longer than the pause",
         overrides={"timeout_ms": "2000"},
         expect="PASS",

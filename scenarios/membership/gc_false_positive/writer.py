@@ -23,7 +23,7 @@ import asyncio
 
 from cluster.core.ringstore.consistency import ONE
 from scenarios.kit.process import Process
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
 REPLICATION_FACTOR = 2
@@ -31,8 +31,8 @@ REPLICATION_FACTOR = 2
 
 async def main(process: Process) -> None:
     args = process.args
-    writer = Writer(process, Store(process, BACKEND, factor=REPLICATION_FACTOR))
-    await process.go()
+    writer = Writer(process, RingStoreClient(process, BACKEND, replication_factor=REPLICATION_FACTOR))
+    await process.wait_for_start()
     loop = asyncio.get_running_loop()
     start_s = loop.time()
     async with asyncio.TaskGroup() as writing:
@@ -44,7 +44,7 @@ async def main(process: Process) -> None:
 class Writer:
     """Writes keys to the store and records each outcome in the history."""
 
-    def __init__(self, process: Process, store: Store) -> None:
+    def __init__(self, process: Process, store: RingStoreClient) -> None:
         self._process = process
         self._store = store
         self._timeout_ms: float = process.args["patience_ms"]
@@ -52,9 +52,9 @@ class Writer:
     async def put(self, key: str) -> None:
         history = self._process.history
         store = self._store
-        owner = await store.owner(key)
+        owner = await store.primary_replica(key)
         index = history.invoke("put", {"key": key, "node": owner})
-        reply = await store.write(owner, key, {"v": key}, ONE, store.stamp(), self._timeout_ms)
+        reply = await store.write(owner, key, {"v": key}, ONE, store.next_timestamp(), self._timeout_ms)
         if reply.outcome == "ok":
             history.ok(index, "put", {"key": key, "acks": list(reply.nodes)})
             return

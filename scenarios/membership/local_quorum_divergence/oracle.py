@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, read_from_ns
+from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams, first_dump_ns
 
 WRITERS = ("weu", "wus")
 DATACENTERS = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
@@ -27,12 +27,12 @@ REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the heal or aft
 CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> (timestamp, value)
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that both datacenters ended with the same value for every key that was not written recently."""
     dumps = [line for line in records.ledger("auditor") if line["kind"] == "held"]
     dump_by_node = {line["node"]: line for line in dumps}
     # The start ("landed") and end of the spec's partition. Manually injected faults are ignored.
-    partitions = (line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND)
+    partitions = (line for line in records.fault_log() if line["do"] == "cut" and line["on"] != MANUAL_TRIGGER)
     partition_ns = [line["mono_ns"] for line in partitions if line["phase"] in ("landed", "ended")]
     started_ns = healed_ns = 0
     if len(partition_ns) == 2:
@@ -50,7 +50,7 @@ def judge(records: Records, params: Params) -> Judgement:
         >= MIN_KEYS_WRITTEN,
     }
     all_dumped = sorted(line["node"] for line in dumps) == [node for nodes in DATACENTERS.values() for node in nodes]
-    settled_ns = read_from_ns(dumps) - REPAIR_GRACE_MS * params.scale * 1e6
+    settled_ns = first_dump_ns(dumps) - REPAIR_GRACE_MS * params.scale * 1e6
     recently_written = {
         line["value"]["key"]
         for history in histories.values()
@@ -74,11 +74,11 @@ def judge(records: Records, params: Params) -> Judgement:
         "alarm_ms": alarm_ms,
     }
     fix_checks = {}
-    if params.toggles["inconsistency_metric"] == "on":
+    if params.settings["inconsistency_metric"] == "on":
         fix_checks["the inconsistency metric reported the divergence within 4 s"] = (
             0 <= alarm_ms <= ALARM_DEADLINE_MS * params.scale
         )
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 def _keys_written(history: list[Line], started_ns: int, healed_ns: int) -> set[str]:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 SHARED_KEYS = 100
 KEYS_PER_DATACENTER = 50
@@ -29,20 +29,20 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="hint window longer than the partition",
         overrides={"hint_window": "60000"},
         expect="PASS",
         why="every missed write is stored as a hint and replayed when the partition heals",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="inconsistency metric without repair",
         overrides={"inconsistency_metric": "on"},
         expect="FAIL",
-        min_v=180,
+        min_violations=180,
         why="the metric reports the divergence but does not repair it",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="writes at EACH_QUORUM",
         overrides={"write_level": "EACH_QUORUM"},
         expect="PASS",
@@ -51,7 +51,7 @@ METAMORPHIC = (
             "nothing diverges, but writes are unavailable for 8 s"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="scheduled repair only",
         overrides={"repair": "3000"},
         expect="PASS",

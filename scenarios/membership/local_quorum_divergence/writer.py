@@ -23,14 +23,14 @@ import asyncio
 from itertools import cycle
 
 from scenarios.kit.process import Process
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
 
 
 async def main(process: Process) -> None:
-    application = Application(process, Store(process, BACKEND))
-    await process.go()
+    application = Application(process, RingStoreClient(process, BACKEND))
+    await process.wait_for_start()
     start_s = asyncio.get_running_loop().time()
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(application.write(tasks, start_s))
@@ -40,7 +40,7 @@ async def main(process: Process) -> None:
 class Application:
     """Sends one datacenter's writes and reads on schedule, and records them in the history."""
 
-    def __init__(self, process: Process, store: Store) -> None:
+    def __init__(self, process: Process, store: RingStoreClient) -> None:
         self._process = process
         self._store = store
         self._dc: str = process.args["dc"]
@@ -66,8 +66,8 @@ class Application:
     async def _put(self, key: str, value: str) -> None:
         history = self._process.history
         details = {"key": key, "value": value}
-        stamp = self._store.stamp()
-        level = self._process.toggle("write_level")
+        stamp = self._store.next_timestamp()
+        level = self._process.setting("write_level")
         index = history.invoke("put", {**details, "stamp": stamp})
         reply = await self._store.write(next(self._nodes), key, {"v": value}, level, stamp, self._timeout_ms)
         if reply.outcome == "ok":

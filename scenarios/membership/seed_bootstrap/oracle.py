@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 PROBER = "prober"
 SEED_NODE = "db1"
@@ -44,7 +44,7 @@ class ProbeRound(msgspec.Struct):
         return self.successes >= MIN_SUCCESS_FRACTION * len(self.probes)
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that the cluster recovered in time after the power failure, with its data intact."""
     history = records.history(PROBER)
     record_keys = [(line["index"], line["type"] == "invoke") for line in history]
@@ -74,9 +74,9 @@ def judge(records: Records, params: Params) -> Judgement:
         if line["f"] == "probe" and line["type"] == "ok" and _has_wrong_value(line)
     ]
     no_seed_exits = sum(
-        line["event"] == "exited" and line["status"] == NO_SEEDS_EXIT_STATUS for line in records.supervisor()
+        line["event"] == "exited" and line["status"] == NO_SEEDS_EXIT_STATUS for line in records.supervisor_log()
     )
-    return Judgement(
+    return OracleResult(
         tuple(violations),
         {
             f"{MIN_ROWS} rows were written before the shutdown": rows_written >= MIN_ROWS,
@@ -97,16 +97,16 @@ def judge(records: Records, params: Params) -> Judgement:
 
 def _find_power_restored_ns(records: Records) -> int:
     """Return the time of the first restart after all nodes stopped, or 0 if they did not all stop."""
-    first_exits = [records.deaths(node)[:1] for node in (SEED_NODE, *OTHER_NODES)]
+    first_exits = [records.exit_times_ns(node)[:1] for node in (SEED_NODE, *OTHER_NODES)]
     if not all(first_exits):
         return 0
-    return min((time_ns for node in OTHER_NODES for time_ns in records.births(node)[1:2]), default=0)
+    return min((time_ns for node in OTHER_NODES for time_ns in records.start_times_ns(node)[1:2]), default=0)
 
 
-def _coverage(records: Records, params: Params, power_restored_ns: int, no_seed_exits: int) -> dict[str, bool]:
+def _coverage(records: Records, params: RunParams, power_restored_ns: int, no_seed_exits: int) -> dict[str, bool]:
     scaled_ms_in_ns = 1e6 * params.scale
-    restarts_ns = [time_ns for node in OTHER_NODES for time_ns in records.births(node)[1:2]]
-    seed_ns = next(iter(records.births(SEED_NODE)[1:2]), 0)
+    restarts_ns = [time_ns for node in OTHER_NODES for time_ns in records.start_times_ns(node)[1:2]]
+    seed_ns = next(iter(records.start_times_ns(SEED_NODE)[1:2]), 0)
     coverage = {
         "all nodes were stopped": power_restored_ns > 0,
         f"at least {MIN_RESTARTED_NODES} nodes restarted within 2 s": (
@@ -115,7 +115,7 @@ def _coverage(records: Records, params: Params, power_restored_ns: int, no_seed_
         ),
         "db1 restarted 24 s after the other nodes": seed_ns - power_restored_ns >= MIN_SEED_DELAY_MS * scaled_ms_in_ns,
     }
-    settings = params.toggles
+    settings = params.settings
     if (settings["seeds"], settings["on_no_seed"], settings["saved_peers"]) == ("one", "exit", "off"):
         coverage["nodes exited because no seed was reachable"] = no_seed_exits >= MIN_NO_SEED_EXITS
     return coverage

@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 NODES = 9
 TOKENS = 3
@@ -38,36 +38,36 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="a seed in each rack, started last",
         overrides={"seeds": "each_rack"},
         expect="PASS",
         why="two of the three seeds have power, so starting the seeds last adds only one second",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="saved peers",
         overrides={"saved_peers": "on"},
         expect="PASS",
         why="a majority of the previously known peers can form the cluster without a seed",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="seed registry",
         overrides={"seeds": "registry"},
         expect="PASS",
         why="when the previous seed's entry expires, the first node to query the registry becomes the seed",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="nodes wait instead of exiting",
         overrides={"on_no_seed": "wait"},
         expect="FAIL",
-        min_v=24,
+        min_violations=24,
         why="waiting avoids the restart backoff, but the only seed is still down",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="single seed started first",
         overrides={"order": "seeds_first"},
         expect="FAIL",
-        min_v=24,
+        min_violations=24,
         why="the startup order does not matter while the only seed has no power",
     ),
 )

@@ -23,7 +23,7 @@ from typing import Any
 
 from cluster.core.ringstore.consistency import ALL, QUORUM
 from scenarios.kit.process import Process
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
 FILL_CONCURRENCY = 25
@@ -32,7 +32,7 @@ HEALTHY_ROUNDS_TO_STOP = 8
 
 async def main(process: Process) -> None:
     prober = Prober(process)
-    await process.go()
+    await process.wait_for_start()
     await prober.fill()
     process.trace("filled")
     await prober.probe()
@@ -43,7 +43,7 @@ class Prober:
 
     def __init__(self, process: Process) -> None:
         self._process = process
-        self._store = Store(process, BACKEND)
+        self._store = RingStoreClient(process, BACKEND)
         self._rows: list[dict[str, Any]] = process.args["rows"]
         self._timeout_ms: float = process.args["timeout_ms"]
         self._healthy_rounds = 0
@@ -65,7 +65,7 @@ class Prober:
         history = self._process.history
         store = self._store
         index = history.invoke("put", {"key": key})
-        stamp = store.stamp()
+        stamp = store.next_timestamp()
         while True:
             reply = await store.write(
                 self._process.rng.choice(store.nodes), key, {"v": key}, ALL, stamp, 10 * self._timeout_ms
@@ -96,7 +96,7 @@ class Prober:
         indexes = [
             history.invoke("probe", {"round": number, "range": row["range"], "key": row["key"]}) for row in probe_rows
         ]
-        nodes = await self._store.answering(self._timeout_ms / 2)
+        nodes = await self._store.responsive_nodes(self._timeout_ms / 2)
         if nodes:
             ranges = enumerate(zip(indexes, probe_rows, strict=True))
             served = await asyncio.gather(
@@ -118,7 +118,7 @@ class Prober:
         replaced_stamps = {name: cell.stamp for name, cell in reply.cells.items() if name == "probed"}
         if reply.outcome == "ok":
             reply = await store.write(
-                node, key, {"probed": str(index)}, QUORUM, store.stamp(), self._timeout_ms, replaced_stamps
+                node, key, {"probed": str(index)}, QUORUM, store.next_timestamp(), self._timeout_ms, replaced_stamps
             )
         if reply.outcome == "ok":
             history.ok(index, "probe", {"key": key, "value": value, "node": node})

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
+from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams
 
 SHOP = "shop"
 CUSTOMERS = "visitors"
@@ -25,7 +25,7 @@ ISOLATED_WRITES_MIN = 40
 READS_MIN = 60
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that no read returned a stale cart."""
     saves = records.history(SHOP)
     reads = records.history(CUSTOMERS)
@@ -46,7 +46,9 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     request_count = sum(line["type"] == "invoke" for line in reads)
     finished = {
-        "every cart was requested exactly once": request_count == len(invoked) == len(records.truth()["workload"])
+        "every cart was requested exactly once": request_count
+        == len(invoked)
+        == len(records.generated_input()["workload"])
     }
     saved = [line for line in saves if line["type"] == "ok" and line["value"]["version"] == 2]
     metrics: dict[str, int | float] = {
@@ -55,7 +57,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "opened": len(completed),
         "not_opened": len(invoked) - len(completed),
     }
-    return Judgement(tuple(stale), coverage, metrics, finished=finished)
+    return OracleResult(tuple(stale), coverage, metrics, finished=finished)
 
 
 def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[Evidence]:
@@ -80,11 +82,11 @@ def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[E
 
 def _began_while_isolated(records: Records, save: Line) -> bool:
     """Return whether a write began while the coordinator was partitioned and the third replica was down."""
-    partitions = [line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND]
+    partitions = [line for line in records.fault_log() if line["do"] == "cut" and line["on"] != MANUAL_TRIGGER]
     starts_ns = [line["mono_ns"] for line in partitions if line["phase"] == "landed"]
     ends_ns = [line["mono_ns"] for line in partitions if line["phase"] == "ended"]
     partitioned = bool(starts_ns) and starts_ns[0] <= save["time"] < min(ends_ns, default=save["time"] + 1)
-    return partitioned and not records.lives(CRASHED_REPLICA, save["time"])
+    return partitioned and not records.is_alive_at(CRASHED_REPLICA, save["time"])
 
 
 def _coordinator_was_paused(records: Records, at_ns: int) -> bool:

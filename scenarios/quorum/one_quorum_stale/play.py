@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 CARTS = 90
 
@@ -26,43 +26,43 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="write ONE, read ALL",
         overrides={"read_level": "ALL"},
         expect="PASS",
         why="W + R > N, so no read is stale, but all reads fail while one replica is paused",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="read repair only",
         overrides={"read_repair": "on"},
         expect="FAIL",
-        min_v=60,
+        min_violations=60,
         why="read repair copies data between the responding replicas, and neither has the newest cart",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="durable hints",
         overrides={"hints": "durable"},
         expect="PASS",
         why="the coordinator replays its hints as soon as it restarts",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="repair when a replica returns",
         overrides={"repair_on_return": "on"},
         expect="PASS",
         why="the replicas are reconciled before the reads start, with or without hints",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="write ONE, read ONE",
         overrides={"read_level": "ONE"},
         expect="FAIL",
-        min_v=60,
+        min_violations=60,
         why="W + R = 2, and the reads go to replicas that did not receive the write",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="write QUORUM, read ONE",
         overrides={"write_level": "QUORUM", "read_level": "ONE"},
         expect="FAIL",
-        min_v=40,
+        min_violations=40,
         why="W + R = N does not guarantee overlap: half of the reads go to the replica that was down during the writes",
     ),
 )

@@ -18,21 +18,21 @@ import asyncio
 
 from cluster.core.ringstore.messages import Reply
 from scenarios.kit.process import Process
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
 
 
 async def main(process: Process) -> None:
-    customers = Customers(process, Store(process, BACKEND))
-    await process.go()
+    customers = Customers(process, RingStoreClient(process, BACKEND))
+    await process.wait_for_start()
     await customers.run()
 
 
 class Customers:
     """Reads every cart on schedule and records the version in the history."""
 
-    def __init__(self, process: Process, store: Store) -> None:
+    def __init__(self, process: Process, store: RingStoreClient) -> None:
         self._process = process
         self._store = store
         self._nodes: list[str] = process.args["nodes"]
@@ -55,7 +55,7 @@ class Customers:
         loop = asyncio.get_running_loop()
         index = history.invoke("open", {"cart": cart})
         while True:
-            reply = await self._store.read(node, cart, self._process.toggle("read_level"), self._timeout_ms)
+            reply = await self._store.read(node, cart, self._process.setting("read_level"), self._timeout_ms)
             if reply.outcome == "ok":
                 history.ok(index, "open", {"cart": cart, "version": _version(reply), "responders": list(reply.nodes)})
                 return

@@ -19,21 +19,21 @@ import asyncio
 
 from cluster.core.ringstore.consistency import ALL
 from scenarios.kit.process import Process
-from scenarios.kit.store import Store
+from scenarios.kit.store import RingStoreClient
 
 BACKEND = "db"
 
 
 async def main(process: Process) -> None:
-    shop = Shop(process, Store(process, BACKEND))
-    await process.go()
+    shop = Shop(process, RingStoreClient(process, BACKEND))
+    await process.wait_for_start()
     await shop.run()
 
 
 class Shop:
     """Saves both versions of every cart and records the acknowledgments in the history."""
 
-    def __init__(self, process: Process, store: Store) -> None:
+    def __init__(self, process: Process, store: RingStoreClient) -> None:
         self._process = process
         self._store = store
         self._node: str = process.args["node"]
@@ -58,11 +58,11 @@ class Shop:
     async def _save(self, cart: str, version: int) -> None:
         history = self._process.history
         details = {"cart": cart, "version": version}
-        stamp = self._store.stamp()
+        stamp = self._store.next_timestamp()
         index = history.invoke("save", details)
         try:
             while True:
-                level = ALL if version == 1 else self._process.toggle("write_level")
+                level = ALL if version == 1 else self._process.setting("write_level")
                 reply = await self._store.write(
                     self._node, cart, {"items": str(version)}, level, stamp, self._timeout_ms
                 )

@@ -38,7 +38,7 @@ async def main(process: Process) -> None:
                 history.ok(index, "put", {"version": version, "revision": revision})
                 return
 
-    await process.go()
+    await process.wait_for_start()
     start_s = asyncio.get_running_loop().time()
     await write_version(1)
     await asyncio.sleep(max(0.0, start_s + process.args["second_ms"] / 1_000 - asyncio.get_running_loop().time()))

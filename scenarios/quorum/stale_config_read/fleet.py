@@ -33,7 +33,7 @@ async def main(process: Process) -> None:
     fleet = Fleet(process)
     # Load the store's client modules now, so that the first service does not wait for the import.
     await (await open_kv(process, BACKEND)).close()
-    await process.go()
+    await process.wait_for_start()
     loop = asyncio.get_running_loop()
     start_s = loop.time()
     async with asyncio.TaskGroup() as startups:
@@ -53,8 +53,8 @@ class Fleet:
     async def start(self, service: dict[str, Any]) -> None:
         """Start one service: read its configuration and record the version in the history."""
         process = self._process
-        read_mode = process.toggle("read")
-        endpoints = process.toggle("asks")
+        read_mode = process.setting("read")
+        endpoints = process.setting("asks")
         member_count = MEMBER_COUNT if endpoints == "nearest" else MEMBER_COUNT - 1
         first = (service["member"] - 1) % member_count + 1
         min_version = service["told"] if read_mode == "at_least_told" else 0
@@ -71,7 +71,11 @@ class Fleet:
         """Read the configuration, moving on to the next member until one returns at least `min_version`."""
         while True:
             kv = await open_kv(
-                self._process, BACKEND, timeout_ms=self._process.args["timeout_ms"], first=first, known=member_count
+                self._process,
+                BACKEND,
+                timeout_ms=self._process.args["timeout_ms"],
+                first_server=first,
+                known_servers=member_count,
             )
             try:
                 entry = await kv.get(self._process.key_prefix + KEY, mode)

@@ -15,12 +15,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
+from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Records, RunParams
 
 SERVICES_MIN = 20
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that no service started with a stale configuration."""
     config_writes = [line for line in records.history("admin") if line["type"] == "ok"]
     starts = records.history("fleet")
@@ -47,8 +47,8 @@ def judge(records: Records, params: Params) -> Judgement:
         "failed": len(invoked) - len(completed),
         "slowest_start_ms": round(latencies_ms[-1]) if latencies_ms else 0,
     }
-    finished = {"every service started": len(completed) == len(records.truth()["workload"])}
-    return Judgement(tuple(stale), coverage, {**metrics}, finished=finished)
+    finished = {"every service started": len(completed) == len(records.generated_input()["workload"])}
+    return OracleResult(tuple(stale), coverage, {**metrics}, finished=finished)
 
 
 def _stale_read(invoked: Line, completed: Line, config_writes: list[Line]) -> Iterator[Evidence]:
@@ -74,6 +74,6 @@ def _stale_read(invoked: Line, completed: Line, config_writes: list[Line]) -> It
 
 def _fault_interval(records: Records, fault_kind: str) -> tuple[int, float]:
     """Return the start and end times of one of the incident spec's faults."""
-    lines = [line for line in records.faults() if line["do"] == fault_kind and line["on"] != HAND]
+    lines = [line for line in records.fault_log() if line["do"] == fault_kind and line["on"] != MANUAL_TRIGGER]
     start_ns = min((line["mono_ns"] for line in lines if line["phase"] == "landed"), default=0)
     return start_ns, max((line["mono_ns"] for line in lines if line["phase"] == "ended"), default=0.0)

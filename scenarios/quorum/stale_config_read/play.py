@@ -12,7 +12,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 SERVICES = 50
 IN_RACK_FIVE = 20
@@ -33,23 +33,23 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="lease reads on the leader",
         overrides={"read": "lease"},
         expect="PASS",
         why="a follower holds no lease, so the read goes to the leader, which has every committed write",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="reads with a minimum version",
         overrides={"read": "at_least_told"},
         expect="FAIL",
-        min_v=10,
+        min_violations=10,
         why=(
             "a minimum version protects only the services that know which version to expect; "
             "the others still accept stale data"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="services avoid the partitioned member",
         overrides={"asks": "others"},
         expect="PASS",

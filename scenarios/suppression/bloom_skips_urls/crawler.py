@@ -20,21 +20,21 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
 
 
 async def main(process: Process) -> None:
-    site, filter_, exact = [await Caller.connect(process.socket_of(name)) for name in ("site", "filter", "seen")]
+    site, filter_, exact = [await RpcClient.connect(process.socket_path(name)) for name in ("site", "filter", "seen")]
     crawler = Crawler(process, site, filter_, exact)
-    await process.go()
+    await process.wait_for_start()
     await crawler.crawl()
 
 
 class Crawler:
     """One crawler. `filter_` is the Bloom filter service, and `exact` the exact set of crawled URLs."""
 
-    def __init__(self, process: Process, site: Caller, filter_: Caller, exact: Caller) -> None:
+    def __init__(self, process: Process, site: RpcClient, filter_: RpcClient, exact: RpcClient) -> None:
         self._process = process
         self._site = site
         self._filter = filter_
@@ -61,7 +61,7 @@ class Crawler:
         self._process.trace("crawler.visited", hub=hub, links=len(links), fetched=len(claimed))
 
     def _should_verify(self, url: str) -> bool:
-        fallback = self._process.toggle("exact_fallback")
+        fallback = self._process.setting("exact_fallback")
         return fallback == "all_positives" or (fallback == "high_value" and url in self._high_value)
 
     async def _claim_new_urls(self, fresh: list[str]) -> list[str]:
@@ -69,7 +69,7 @@ class Crawler:
         new: list[str] = (await self._exact.call_until_answered("claim", urls=fresh)).body["new"]
         return new
 
-    async def _call_and_record(self, operation: str, service: Caller, urls: list[str]) -> dict[str, Any]:
+    async def _call_and_record(self, operation: str, service: RpcClient, urls: list[str]) -> dict[str, Any]:
         """Call a service and record the call in the history, because its response decides which pages are fetched."""
         index = self._process.history.invoke(operation, {"urls": urls})
         body = (await service.call_until_answered("claim" if operation == "confirm" else operation, urls=urls)).body

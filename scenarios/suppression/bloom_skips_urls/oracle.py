@@ -15,7 +15,7 @@ skipped page was a false positive.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 CRAWLERS = ("c1", "c2")
 PRELOADED_PAGES = 5_800  # pages that were crawled before the run
@@ -23,9 +23,9 @@ MAX_SKIPPED_FRACTION = 0.01  # tolerated share of skipped pages
 ALARM_THRESHOLD = 0.02  # false positive rate above which the monitor must alert
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that the crawlers skipped few new pages and no high-value page, and fetched none twice."""
-    new_pages = {page["url"]: bool(page["high_value"]) for page in records.truth()["workload"]}
+    new_pages = {page["url"]: bool(page["high_value"]) for page in records.generated_input()["workload"]}
     served = [line for line in records.ledger("site") if not line["hub"]]
     responses = [line for crawler in CRAWLERS for line in records.history(crawler) if line["type"] == "ok"]
     skipped = exactly_once(new_pages, (line["url"] for line in served)).missing
@@ -39,7 +39,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "every skipped page was a false positive": all(url in positives and url not in negatives for url in skipped),
         "previously crawled pages were checked again": bool(positives.keys() - new_pages.keys()),
     }
-    if params.toggles["fpr_monitor"] == "on":
+    if params.settings["fpr_monitor"] == "on":
         fix_checks["the monitor alerted if and when the false positive rate passed 2%"] = _alarmed_in_time(records)
     # A page that was never checked, or reported as new but not yet fetched, fails coverage instead.
     false_positives = tuple(url for url in skipped if url in positives and url not in negatives)
@@ -48,7 +48,7 @@ def judge(records: Records, params: Params) -> Judgement:
         *_beyond_budget(false_positives, new_pages, positives),
         *_fetched_again(served, new_pages),
     )
-    return Judgement(violations, coverage, _metrics(records, new_pages, skipped, responses), cured=fix_checks)
+    return OracleResult(violations, coverage, _metrics(records, new_pages, skipped, responses), fixed=fix_checks)
 
 
 def _first_responses(responses: list[Line], kind: str) -> dict[str, Line]:

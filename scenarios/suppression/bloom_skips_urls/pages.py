@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-HISTORY = 5_800  # pages that were crawled before the run
+PRELOADED_PAGES = 5_800  # pages that were crawled before the run
 NEW_LINKS_PER_HUB = 50
 OLD_LINKS_PER_HUB = 25
 SHARED_LINKS = 10  # links repeated from the previous hub, so that both crawlers see them
@@ -29,6 +29,6 @@ def build_hubs(new_pages: list[dict[str, Any]]) -> dict[str, list[str]]:
     urls = [page["url"] for page in new_pages]
     links = {}
     for number, start in enumerate(range(0, len(urls), NEW_LINKS_PER_HUB)):
-        old = [page_url((number * OLD_LINKS_PER_HUB + i) * 7 % HISTORY) for i in range(OLD_LINKS_PER_HUB)]
+        old = [page_url((number * OLD_LINKS_PER_HUB + i) * 7 % PRELOADED_PAGES) for i in range(OLD_LINKS_PER_HUB)]
         links[hub_url(number)] = [*old, *urls[max(0, start - SHARED_LINKS) : start + NEW_LINKS_PER_HUB]]
     return links

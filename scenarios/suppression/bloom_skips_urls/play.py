@@ -13,8 +13,8 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
-from scenarios.suppression.bloom_skips_urls.pages import HISTORY, page_url
+from scenarios.model import MetamorphicCase
+from scenarios.suppression.bloom_skips_urls.pages import PRELOADED_PAGES, page_url
 
 NEW_PAGES = 2_000
 HIGH_VALUE_PAGES = 100
@@ -23,42 +23,42 @@ HIGH_VALUE_PAGES = 100
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the new pages. The choice of high-value pages is random; the URLs are fixed (see `pages.py`)."""
     high_value = set(rng.sample(range(NEW_PAGES), HIGH_VALUE_PAGES))
-    return [{"url": page_url(HISTORY + i), "high_value": i in high_value} for i in range(NEW_PAGES)]
+    return [{"url": page_url(PRELOADED_PAGES + i), "high_value": i in high_value} for i in range(NEW_PAGES)]
 
 
 # Each case starts from the broken variant.
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="margin on an outdated estimate",
         overrides={"expected_n": "6000"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "a capacity of 6,000 (1.5 × 4,000) is still below the actual 7,800 URLs, "
             "so about 2% of new pages are skipped"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="monitoring only",
         overrides={"fpr_monitor": "on"},
         expect="FAIL",
-        min_v=80,
+        min_violations=80,
         why="the alert fires before any new page arrives, but monitoring does not prevent pages from being skipped",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="exact lookup for high-value pages only",
         overrides={"exact_fallback": "high_value"},
         expect="FAIL",
-        min_v=80,
+        min_violations=80,
         why="no high-value page is missed, but 10% of the other pages still are",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="exact lookup for every positive",
         overrides={"exact_fallback": "all_positives"},
         expect="PASS",
         why="no page is skipped, but every known page costs the lookup that the filter was meant to avoid",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="scalable filter with high-value lookups",
         overrides={"autoscale": "on", "exact_fallback": "high_value"},
         expect="PASS",
@@ -67,7 +67,7 @@ METAMORPHIC = (
             "which keeps the false positive rate within budget as the data grows"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="correctly sized filter with high-value lookups",
         overrides={"expected_n": "12000", "exact_fallback": "high_value"},
         expect="PASS",

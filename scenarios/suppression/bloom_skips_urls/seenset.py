@@ -16,12 +16,12 @@ from scenarios.suppression.bloom_skips_urls import pages
 
 
 async def main(process: Process) -> None:
-    crawled = {pages.page_url(number) for number in range(pages.HISTORY)}
+    crawled = {pages.page_url(number) for number in range(pages.PRELOADED_PAGES)}
 
     async def claim(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         new = [url for url in args["urls"] if url not in crawled]
         crawled.update(new)
         return OK, {"new": new}
 
-    await serve(process.socket_of(process.name), {"claim": claim}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"claim": claim}, process.tasks)
+    await process.serve_forever()

@@ -23,8 +23,8 @@ NOT_FOUND = 404
 
 async def main(process: Process) -> None:
     site = Site(process.args["pages"], Ledger.open(process.ledger_path, process.tasks))
-    await serve(process.socket_of(process.name), {"sitemap": site.sitemap, "get": site.get}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"sitemap": site.sitemap, "get": site.get}, process.tasks)
+    await process.serve_forever()
 
 
 class Site:
@@ -34,7 +34,9 @@ class Site:
         self._log = log
         self._hubs = pages.build_hubs(new_pages)
         self._high_value = [page["url"] for page in new_pages if page["high_value"]]
-        self._known = {page["url"] for page in new_pages} | {pages.page_url(number) for number in range(pages.HISTORY)}
+        self._known = {page["url"] for page in new_pages} | {
+            pages.page_url(number) for number in range(pages.PRELOADED_PAGES)
+        }
 
     async def sitemap(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         return OK, {"hubs": list(self._hubs), "high_value": self._high_value}

@@ -33,8 +33,8 @@ TRACE_EVERY_ENTRIES = 50  # new entries between trace events with the fill level
 async def main(process: Process) -> None:
     filter_ = UrlFilter(process, _new_filter(process.args))
     filter_.preload(round(process.args["history"]))
-    await serve(process.socket_of(process.name), {"offer": filter_.offer}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"offer": filter_.offer}, process.tasks)
+    await process.serve_forever()
 
 
 def _new_filter(args: dict[str, Any]) -> SeenFilter:
@@ -79,7 +79,7 @@ class UrlFilter:
                 error=self._filter.error,
                 bits=self._filter.bits,
             )
-        if not self._alarmed and self._process.toggle("fpr_monitor") == "on" and self._filter.error > ALARM_THRESHOLD:
+        if not self._alarmed and self._process.setting("fpr_monitor") == "on" and self._filter.error > ALARM_THRESHOLD:
             self._alarmed = True
             self._process.trace("filter.alarm", entries=self._entries, error=self._filter.error)
         return True

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
+from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Records, RunParams, classify_intents
 
 CLIENT = "batch"
 LOST_RESPONSES = 6
@@ -26,14 +26,14 @@ RETRIES = 3
 Terms = tuple[str, int, str]  # (user, cents, recipient)
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every payment was charged exactly once and confirmed."""
-    payments = records.truth()["workload"]
+    payments = records.generated_input()["workload"]
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
-    outcomes = asked([payment["id"] for payment in payments], history, RETRIES)
-    confirmed = outcomes.told
+    outcomes = classify_intents([payment["id"] for payment in payments], history, RETRIES)
+    confirmed = outcomes.succeeded
     retried = _retried_payments(history)
     fix_checks: dict[str, bool] = {}
     coverage = {
@@ -41,14 +41,14 @@ def judge(records: Records, params: Params) -> Judgement:
         >= LOST_RESPONSES,
         "those payments were retried": len(retried) >= LOST_RESPONSES,
     }
-    if params.toggles["server_idem"] == "on" and params.toggles["key_ttl_ms"] != "50":
+    if params.settings["server_idem"] == "on" and params.settings["key_ttl_ms"] != "50":
         replayed = {
             payment for payment in retried if payment in confirmed and confirmed[payment]["value"].get("replayed")
         }
         # With the broad key, replays trigger the bug and count as coverage. Otherwise they are part of the fix.
-        checks = coverage if params.toggles["key"] == "user+batch" else fix_checks
+        checks = coverage if params.settings["key"] == "user+batch" else fix_checks
         checks["the retries received stored results"] = len(replayed) >= LOST_RESPONSES
-    if params.toggles["key"] == "user+batch":
+    if params.settings["key"] == "user+batch":
         coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= COLLISIONS_MIN
     violations = _violations(payments, charged, outcomes)
     missing_cents = sum(payment["cents"] for payment in payments) - sum(line["cents"] for line in charged)
@@ -61,25 +61,25 @@ def judge(records: Records, params: Params) -> Judgement:
         "mismatches": sum(line["kind"] == "mismatch" for line in ledger),
     }
     finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 def _terms(record: Any) -> Terms:
     return record["user"], record["cents"], record["recipient"]
 
 
-def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
+def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: IntentOutcomes) -> tuple[Evidence, ...]:
     """Return all violations. Payments with equal terms are interchangeable, so only their counts are compared."""
     charges = Counter(map(_terms, charged))
     expected = Counter(map(_terms, payments))
     lost = []
     unmatched = Counter(charges)
     for payment in payments:
-        if payment["id"] not in outcomes.told:
+        if payment["id"] not in outcomes.succeeded:
             continue
         unmatched[_terms(payment)] -= 1
         if unmatched[_terms(payment)] < 0:
-            response = outcomes.told[payment["id"]]
+            response = outcomes.succeeded[payment["id"]]
             lost.append(
                 Evidence(
                     "silently_lost",
@@ -92,12 +92,12 @@ def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: A
     rejected = [
         Evidence(
             "loudly_refused",
-            (outcomes.refused[payment["id"]].where,),
+            (outcomes.rejected[payment["id"]].where,),
             f"{_describe_payment(payment)}: rejected because its key was used for another request",
             subjects=(payment["user"],),
         )
         for payment in payments
-        if payment["id"] in outcomes.refused
+        if payment["id"] in outcomes.rejected
     ]
     unknown = [
         Evidence(
@@ -128,7 +128,7 @@ def _describe_payment(payment: dict[str, Any]) -> str:
 
 def _recipients_of_lost_responses(records: Records, charged: list[Line]) -> set[str]:
     """Return the recipients for which a response was dropped after the charge was recorded."""
-    dropped_ns = {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit"}
+    dropped_ns = {line["value"]: line["mono_ns"] for line in records.fault_log() if line["phase"] == "hit"}
     return {
         line["recipient"]
         for line in charged

@@ -12,7 +12,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 USERS = 20
 USERS_WITH_TWO_RENTS = 5
@@ -46,40 +46,40 @@ def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="key from user, amount and recipient",
         overrides={"key": "user+amount+recipient"},
         expect="FAIL",
-        min_v=USERS_WITH_TWO_RENTS,
+        min_violations=USERS_WITH_TWO_RENTS,
         why="two distinct payments with the same amount and recipient share a key; the key must include the entity",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fingerprints with the per-user key",
         overrides={"fingerprint": "on"},
         expect="FAIL",
-        min_v=USERS + USERS_WITH_TWO_RENTS,
+        min_violations=USERS + USERS_WITH_TWO_RENTS,
         why="20 payments are now rejected instead of silently lost, but the 5 with identical requests are still lost",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="per-payment key only",
         overrides={"key": "user+op+entity"},
         expect="PASS",
         why="a unique key per payment is enough; fingerprints only detect key reuse sooner",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="no server-side deduplication",
         base="canonical",
         overrides={"server_idem": "off"},
         expect="FAIL",
-        min_v=LOST_RESPONSES,
+        min_violations=LOST_RESPONSES,
         why="no payment is lost, but every retried payment is made twice",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="key TTL too short",
         base="canonical",
         overrides={"key_ttl_ms": "50"},
         expect="FAIL",
-        min_v=LOST_RESPONSES,
+        min_violations=LOST_RESPONSES,
         why="the retry arrives after 700 ms, when its key has already expired",
     ),
 )

@@ -16,20 +16,20 @@ from __future__ import annotations
 from collections import Counter
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 BATCH_SIZE = 5  # events per relay batch
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that each order's event was applied exactly once, and that both crashes were exercised."""
-    settings = params.toggles
+    settings = params.settings
     placed = {line["event"]: line for line in records.ledger("orders")}
     ledger = records.ledger("inventory")
     applied = [line for line in ledger if line["kind"] == "decremented"]
     dropped = [line for line in ledger if line["kind"] == "dropped"]
-    last_relay_event = records.last_words("relay")  # the last trace event before the crash
-    expected = [order["id"] for order in records.truth()["workload"]]
+    last_relay_event = records.last_event_before_kill("relay")  # the last trace event before the crash
+    expected = [order["id"] for order in records.generated_input()["workload"]]
     redeliveries = len(ledger) - len({line["event"] for line in ledger})
     expected_duplicates = (BATCH_SIZE if settings["mark"] == "after" else 0) + (1 if settings["qos"] == "1" else 0)
     fix_checks: dict[str, bool] = {}
@@ -38,7 +38,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "the relay crashed with a full batch between publish and mark": _interrupted_batch_size(last_relay_event)
         == BATCH_SIZE,
         "the consumer crashed between apply and acknowledge": _is_event(
-            records.last_words("inventory"), "inv.after_apply_before_ack"
+            records.last_event_before_kill("inventory"), "inv.after_apply_before_ack"
         ),
         "the expected duplicates were delivered": redeliveries >= expected_duplicates,
     }
@@ -51,10 +51,10 @@ def judge(records: Records, params: Params) -> Judgement:
         "came_again": redeliveries,
         "published": sum(line["type"] == "ok" for line in records.history("relay")),
     }
-    all_done = records.all_done()
+    all_done = records.all_clients_finished()
     finished = {"the relay and the consumer finished processing": all_done}
     violations = _violations(placed, applied, all_done=all_done)
-    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
 def _violations(placed: dict[str, Line], applied: list[Line], *, all_done: bool) -> tuple[Evidence, ...]:
@@ -83,7 +83,7 @@ def _violations(placed: dict[str, Line], applied: list[Line], *, all_done: bool)
     first_applied = {line["event"]: line for line in reversed(applied)}
     unexpected = [
         Evidence("strange_event", (first_applied[event].where,), f"{event}: event matches no order", subjects=(event,))
-        for event in tally.strange  # not in the workload
+        for event in tally.unexpected  # not in the workload
     ]
     return (*duplicates, *missing, *unexpected)
 

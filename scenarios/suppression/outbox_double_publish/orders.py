@@ -18,7 +18,7 @@ DATABASE = "orders.sqlite"
 
 
 async def main(process: Process) -> None:
-    outbox = Outbox(process.work / DATABASE)
+    outbox = Outbox(process.work_dir / DATABASE)
     ledger = await outbox.ledger(process)
 
     async def place(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -28,5 +28,5 @@ async def main(process: Process) -> None:
             await entry.append_to(ledger)
         return OK, {"event": entry.line["event"]}
 
-    await serve(process.socket_of(process.name), {"place": place}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"place": place}, process.tasks)
+    await process.serve_forever()

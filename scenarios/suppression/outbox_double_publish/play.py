@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 ORDERS = 50
 BATCH_SIZE = 5
@@ -33,65 +33,65 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="consumer deduplication only",
         overrides={"consumer_dedup": "on"},
         expect="PASS",
         why="the consumer applies each event once, however often it is delivered",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="QoS 2",
         overrides={"qos": "2"},
         expect="FAIL",
-        min_v=BATCH_SIZE,
+        min_violations=BATCH_SIZE,
         why="exactly-once delivery applies per packet and session; a republished batch consists of five new packets",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="QoS 2 with deduplication",
         base="canonical",
         overrides={"qos": "2"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "the client library acknowledged messages that the application "
             "had not processed before the crash, so they are not redelivered"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="in-memory deduplication",
         base="canonical",
         overrides={"dedup_store": "memory"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why=(
             "the five republished events are dropped, "
             "but the consumer's crash erases its event IDs, so one event is applied twice"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="deduplication by payload",
         base="canonical",
         overrides={"dedup_by": "payload"},
         expect="FAIL",
-        min_v=len(REPEAT_ORDERS),
+        min_violations=len(REPEAT_ORDERS),
         why="two legitimate orders can have identical payloads; the second of each pair is wrongly dropped",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="mark before publish",
         base="canonical",
         overrides={"mark": "before"},
         expect="FAIL",
-        min_v=BATCH_SIZE,
+        min_violations=BATCH_SIZE,
         why="the crash loses the batch instead of duplicating it, and the consumer cannot recover unpublished events",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redis Streams",
         overrides={"bus": "redis"},
         expect="FAIL",
-        min_v=BATCH_SIZE + 1,
+        min_violations=BATCH_SIZE + 1,
         why="Redis Streams also deliver at least once, so the same duplicates occur",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="Redis Streams with deduplication",
         base="canonical",
         overrides={"bus": "redis"},

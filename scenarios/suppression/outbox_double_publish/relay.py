@@ -27,10 +27,10 @@ TOPIC = "orders"
 
 async def main(process: Process) -> None:
     args = process.args
-    outbox = Outbox(process.work / DATABASE)
-    async with open_bus(process, args["bus"], qos=int(args["qos"]), acks_itself=True) as bus:
+    outbox = Outbox(process.work_dir / DATABASE)
+    async with open_bus(process, args["bus"], qos=int(args["qos"]), auto_ack=True) as bus:
         relay = Relay(process, outbox, bus)
-        await process.go()
+        await process.wait_for_start()
         while rows := outbox.pending(args["batch"]):
             await relay.relay_batch(rows)
             await asyncio.sleep(args["poll_ms"] / 1_000)
@@ -63,6 +63,6 @@ class Relay:
             self._process.history.ok(index, "publish", value)
 
     async def _mark(self, rows: list[Row]) -> None:
-        self._outbox.mark(rows)
+        self._outbox.mark_published(rows)
         for row in rows:
             self._process.trace("outbox.marked", of=row.event)

@@ -8,13 +8,13 @@ Process args: `orders` (each with an `id` and the order's payload fields).
 
 from __future__ import annotations
 
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
 
 
 async def main(process: Process) -> None:
-    orders = await Caller.connect(process.socket_of("orders"))
-    await process.go()
+    orders = await RpcClient.connect(process.socket_path("orders"))
+    await process.wait_for_start()
     for order in process.args["orders"]:
         body = {name: value for name, value in order.items() if name != "id"}
         index = process.history.invoke("place", {"order": order["id"], **body})

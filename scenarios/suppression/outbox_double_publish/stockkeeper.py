@@ -46,11 +46,13 @@ async def main(process: Process) -> None:
     args = process.args
     by_payload = args["dedup_by"] == "payload"
     in_memory = args["dedup_store"] == "memory"
-    stock = Stock(process.work / "inventory.sqlite", round(args["stock"]), by_payload=by_payload, in_memory=in_memory)
+    stock = Stock(
+        process.work_dir / "inventory.sqlite", round(args["stock"]), by_payload=by_payload, in_memory=in_memory
+    )
     ledger = await stock.ledger(process)
-    async with open_bus(process, args["bus"], qos=int(args["qos"]), acks_itself=False) as bus:
+    async with open_bus(process, args["bus"], qos=int(args["qos"]), auto_ack=False) as bus:
         await bus.subscribe(TOPIC)
-        await process.go()
+        await process.wait_for_start()
         while "over" not in (delivery := await bus.next()).body:
             await _handle_delivery(process, stock, ledger, delivery)
             await bus.ack(delivery)
@@ -61,8 +63,8 @@ async def _handle_delivery(process: Process, stock: Stock, ledger: Ledger, deliv
     event = delivery.body["event"]
     process.trace("inv.delivered", of=event, message=delivery.id)
     await asyncio.sleep(process.args["pick_ms"] / 1_000)
-    dedup = process.toggle("consumer_dedup") == "on"
-    entry = stock.take(event, delivery.body["order"], delivery.id, dedup=dedup)
+    dedup = process.setting("consumer_dedup") == "on"
+    entry = stock.apply_event(event, delivery.body["order"], delivery.id, dedup=dedup)
     await entry.append_to(ledger)
     await process.failpoint("inv.after_apply_before_ack", of=event)
 
@@ -80,7 +82,7 @@ class Stock:
         """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
-    def take(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
+    def apply_event(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
         """Decrement the stock for an event. With `dedup`, drop an event that was already processed."""
         key = _fingerprint(order) if self._by_payload else event
         fields = {"event": event, "message": message}

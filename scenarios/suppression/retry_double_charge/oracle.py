@@ -15,20 +15,20 @@ The fix counts as effective only if 15 responses were replays of stored results.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
+from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Records, RunParams, classify_intents
 
 CLIENT = "checkout"
 LOST_RESPONSES = 10
 OVERLAPPING_RETRIES = 5  # retries that must overlap their first attempt
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every payment was charged exactly once and confirmed."""
-    payments = [payment["id"] for payment in records.truth()["workload"]]
+    payments = [payment["id"] for payment in records.generated_input()["workload"]]
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
-    outcomes = asked(payments, history, int(params.toggles["retries"]))
+    outcomes = classify_intents(payments, history, int(params.settings["retries"]))
     replayed = [line for line in history if line["type"] == "ok" and line["value"].get("replayed")]
     fix_checks: dict[str, bool] = {}
     coverage = _coverage(records, params, ledger, history)
@@ -45,31 +45,37 @@ def judge(records: Records, params: Params) -> Judgement:
         "told_busy": sum(line["kind"] == "busy" for line in ledger),
     }
     finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
-    return Judgement(_violations(payments, charged, outcomes), coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(
+        _violations(payments, charged, outcomes), coverage, metrics, fixed=fix_checks, finished=finished
+    )
 
 
-def _coverage(records: Records, params: Params, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
+def _coverage(records: Records, params: RunParams, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
     charged = [line for line in ledger if line["kind"] == "charged"]
-    if params.toggles["crash"] != "off":  # the crash preempts some of the dropped and delayed responses
-        return {"payd crashed after a charge, before responding": bool(records.stranded("payd", CLIENT, "charged"))}
+    if params.settings["crash"] != "off":  # the crash preempts some of the dropped and delayed responses
+        return {
+            "payd crashed after a charge, before responding": bool(
+                records.unacknowledged_before_exit("payd", CLIENT, "charged")
+            )
+        }
     coverage = {
         "10 responses were dropped after the charge": len(_payments_with_lost_responses(records, charged))
         >= LOST_RESPONSES,
         "5 payments were still in progress when the client timed out": len(_slow_payments(records, ledger, history))
         >= OVERLAPPING_RETRIES,
     }
-    if params.toggles["retries"] != "0":
+    if params.settings["retries"] != "0":
         overlapping = len(_overlapping_retries(records, ledger, history))
         coverage["5 retries overlapped their first attempt"] = overlapping >= OVERLAPPING_RETRIES
     return coverage
 
 
-def _has_full_fix(params: Params) -> bool:
+def _has_full_fix(params: RunParams) -> bool:
     required = {"client_key": "per_payment", "server_idem": "on", "concurrent": "lock", "retries": "3", "crash": "off"}
-    return required.items() <= params.toggles.items()
+    return required.items() <= params.settings.items()
 
 
-def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
+def _violations(payments: list[str], charged: list[Line], outcomes: IntentOutcomes) -> tuple[Evidence, ...]:
     tally = exactly_once(payments, (line["payment"] for line in charged))
     duplicates = [
         Evidence(
@@ -87,7 +93,7 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
             f"{payment}: confirmed to the client but not charged",
             subjects=(payment,),
         )
-        for payment, line in outcomes.told.items()
+        for payment, line in outcomes.succeeded.items()
         if payment in tally.missing
     ]
     unknown = [
@@ -98,14 +104,14 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
     ]
     rejected = [
         Evidence("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,))
-        for payment, line in outcomes.refused.items()
+        for payment, line in outcomes.rejected.items()
     ]
     first_charge = {line["payment"]: line for line in reversed(charged)}
     unexpected = [
         Evidence(
             "strange_charge", (first_charge[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
         )
-        for payment in tally.strange  # not in the workload
+        for payment in tally.unexpected  # not in the workload
     ]
     return (*duplicates, *uncharged, *unknown, *rejected, *unexpected)
 
@@ -114,7 +120,7 @@ def _fault_times(records: Records, fault_kind: str) -> dict[str, int]:
     """Map each payment affected by a fault to the time at which it was affected."""
     return {
         line["value"]: line["mono_ns"]
-        for line in records.faults()
+        for line in records.fault_log()
         if line["phase"] == "hit" and line["do"] == fault_kind
     }
 

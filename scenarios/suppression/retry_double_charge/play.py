@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 PAYMENTS = 40
 LOST_RESPONSES = 10
@@ -27,75 +27,75 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="client key without server deduplication",
         overrides={"client_key": "per_payment"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
+        min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="a key has no effect unless the server checks it",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="server deduplication without a client key",
         overrides={"server_idem": "on", "store": "same_txn", "concurrent": "lock"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
+        min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="without a key, the server treats two attempts as two payments",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="new key for each attempt",
         base="canonical",
         overrides={"client_key": "per_attempt"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
+        min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="the key must be generated once per payment, before the first attempt",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="check then insert",
         base="canonical",
         overrides={"concurrent": "check_then_insert"},
         expect="FAIL",
-        min_v=OVERLAPPING_RETRIES,
+        min_violations=OVERLAPPING_RETRIES,
         why="five retries arrive while the first attempt is in progress, so neither attempt finds a stored result",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="unique constraint in the charge's transaction",
         base="canonical",
         overrides={"concurrent": "unique_key"},
         expect="PASS",
         why="the second insert fails and rolls back its charge",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="unique constraint in a separate transaction",
         base="canonical",
         overrides={"concurrent": "unique_key", "store": "separate"},
         expect="FAIL",
-        min_v=OVERLAPPING_RETRIES,
+        min_violations=OVERLAPPING_RETRIES,
         why="the second insert fails, but its charge is already committed",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="no retries",
         overrides={"retries": "0"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
+        min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="no customer is charged twice, but the outcome of 15 payments is unknown",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="crash with results stored in Redis",
         base="canonical",
         overrides={"store": "redis", "crash": "after_effect"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="the charge commits but its result is not stored, because the two systems share no transaction",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="crash with results stored in a separate transaction",
         base="canonical",
         overrides={"store": "separate", "crash": "after_effect"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="using the same database is not enough; the charge and its result must commit together",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="crash with results stored in the charge's transaction",
         base="canonical",
         overrides={"crash": "after_effect"},

@@ -38,15 +38,15 @@ async def main(process: Process) -> None:
     args = process.args
     accounts = {account_name(process.name, number): args["cents"] for number in range(1, args["accounts"] + 1)}
     database = BankDatabase(
-        str(process.work / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table"
+        str(process.work_dir / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table"
     )
     bank = Bank(database, Ledger.open(process.ledger_path, process.tasks), args["lock_wait_ms"] / 1_000)
     await bank.recover_ledger()
     if args["heuristic"] == "abort":
         process.tasks.create_task(bank.abort_heuristically(args["heuristic_ms"] / 1_000))
     methods = {name: getattr(bank, name) for name in ("prepare", "resolve", "in_doubt", "move", "step")}
-    await serve(process.socket_of(process.name), methods, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), methods, process.tasks)
+    await process.serve_forever()
 
 
 def account_name(bank: str, number: int) -> str:
@@ -81,7 +81,7 @@ class Bank:
             # The transfer may have been aborted during the wait.
             if self._database.state(part.id) == "":
                 await self._append_to_ledger(
-                    self._database.refuse(part, "lock", holder=holder) if holder else self._database.prepare(part)
+                    self._database.vote_no(part, "lock", holder=holder) if holder else self._database.prepare(part)
                 )
         return (OK if self._database.state(part.id) == "prepared" else CONFLICT), {}
 
@@ -112,7 +112,7 @@ class Bank:
         entry = self._database.step(part, args["step"])
         if entry is not None:
             await self._append_to_ledger(entry)
-        return (OK if self._database.taken(part.id, args["step"]) else CONFLICT), {}
+        return (OK if self._database.was_step_applied(part.id, args["step"]) else CONFLICT), {}
 
     async def abort_heuristically(self, after_s: float) -> None:
         """Keep aborting transfers that stay in doubt for `after_s`, regardless of the other bank's outcome."""

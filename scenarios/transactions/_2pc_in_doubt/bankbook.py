@@ -81,7 +81,7 @@ class BankDatabase:
             self._db.execute("INSERT INTO locks VALUES (?, ?)", (self._lock_name(part.account), part.id))
             return self._log("prepared", txn=part.id, account=part.account, cents=part.cents)
 
-    def refuse(self, part: Prepared, reason: str, **fields: Any) -> Entry:
+    def vote_no(self, part: Prepared, reason: str, **fields: Any) -> Entry:
         """Vote no, for a reason that the caller supplies."""
         with transaction(self._db):
             return self._refuse(part, reason, **fields)
@@ -125,7 +125,7 @@ class BankDatabase:
     def step(self, part: Prepared, step: str) -> Entry | None:
         """Commit one saga step. Return a "stepped" or "refused" entry, or None if the step was already attempted."""
         with transaction(self._db):
-            if self.taken(part.id, step) is not None:
+            if self.was_step_applied(part.id, step) is not None:
                 return None
             reason = self._rejection_reason(part.account, part.cents)
             self._db.execute("INSERT INTO steps VALUES (?, ?, ?)", (part.id, step, not reason))
@@ -136,7 +136,7 @@ class BankDatabase:
             self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (part.cents, part.account))
             return self._log("stepped", txn=part.id, account=part.account, cents=part.cents, step=step)
 
-    def taken(self, txn: str, step: str) -> bool | None:
+    def was_step_applied(self, txn: str, step: str) -> bool | None:
         """Return whether a saga step was applied, or None if it was never attempted."""
         row = self._db.execute("SELECT done FROM steps WHERE id = ? AND step = ?", (txn, step)).fetchone()
         return bool(row[0]) if row else None

@@ -27,7 +27,7 @@ import asyncio
 from typing import Any
 
 from cluster.backends.etcd.interface import Kv
-from scenarios.kit.calls import OK, Caller, serve
+from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisionLog, ReplicatedDecisionLog
@@ -43,24 +43,24 @@ async def main(process: Process) -> None:
     args = process.args
     replicated = (args["coordinator"], args["coord_log"]) != ("single", "local")
     kv = await open_kv(process, "kv", timeout_ms=args["lease_ms"]) if replicated else None
-    banks = {bank: Caller(process.socket_of(bank)) for bank in args["banks"]}
+    banks = {bank: RpcClient(process.socket_path(bank)) for bank in args["banks"]}
     transfers = _build_saga(process, kv, banks) if args["protocol"] == "saga" else _build_two_phase(process, kv, banks)
     coordinator = Coordinator(transfers, _start_leadership(process, kv))
     process.tasks.create_task(coordinator.sweep_forever(args["sweep_ms"] / 1_000))
-    await serve(process.socket_of(process.name), {"transfer": coordinator.transfer}, process.tasks)
-    await process.for_ever()
+    await serve(process.socket_path(process.name), {"transfer": coordinator.transfer}, process.tasks)
+    await process.serve_forever()
 
 
-def _build_two_phase(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TwoPhaseCommit:
+def _build_two_phase(process: Process, kv: Kv | None, banks: dict[str, RpcClient]) -> TwoPhaseCommit:
     if kv is not None and process.args["coord_log"] == "replicated":
         return TwoPhaseCommit(process, ReplicatedDecisionLog(kv, process.key_prefix), banks)
-    return TwoPhaseCommit(process, LocalDecisionLog(process.work / f"{process.name}.decisions"), banks)
+    return TwoPhaseCommit(process, LocalDecisionLog(process.work_dir / f"{process.name}.decisions"), banks)
 
 
-def _build_saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TransferSaga:
+def _build_saga(process: Process, kv: Kv | None, banks: dict[str, RpcClient]) -> TransferSaga:
     if kv is not None and process.args["coord_log"] == "replicated":
         return TransferSaga(process, ReplicatedSagaLog(kv, process.key_prefix), banks)
-    return TransferSaga(process, LocalSagaLog(process.work / f"{process.name}.sagas"), banks)
+    return TransferSaga(process, LocalSagaLog(process.work_dir / f"{process.name}.sagas"), banks)
 
 
 def _start_leadership(process: Process, kv: Kv | None) -> Leadership:

@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
@@ -60,12 +60,12 @@ class _TransferPart:
 PartsByTransfer = dict[str, _TransferPart]
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every transfer was atomic, was resolved in time, and was reported correctly."""
     ledgers = {bank: records.ledger(bank) for bank in BANKS}
     lines = sorted((line for ledger in ledgers.values() for line in ledger), key=lambda line: line["at_ns"])
     parts_by_bank = {bank: _parts_by_transfer(ledger) for bank, ledger in ledgers.items()}
-    requests = {item["id"]: item for item in records.truth()["workload"]}
+    requests = {item["id"]: item for item in records.generated_input()["workload"]}
     responses = [line for line in records.history("payer") if line["type"] in ("ok", "fail")]
     limit_ns = MAX_IN_DOUBT_MS * 1_000_000 * params.scale
     cutoff_ns = records.ended_ns() - limit_ns  # a transfer opened after this time is not overdue yet
@@ -77,7 +77,7 @@ def judge(records: Records, params: Params) -> Judgement:
         *_unrequested_changes(lines, requests),
     )
     crashed_ns, restarted_ns = _crash_and_restart_times(records)
-    required_open = OPEN_MIN_BY_KILL_POINT.get(params.toggles["kill_point"], OPEN_MIN)
+    required_open = OPEN_MIN_BY_KILL_POINT.get(params.settings["kill_point"], OPEN_MIN)
     coverage = {
         f"{required_open} or more transfers were open at the coordinator crash": len(
             _open_at(parts_by_bank, crashed_ns)
@@ -96,7 +96,7 @@ def judge(records: Records, params: Params) -> Judgement:
     finished = {
         "no transfer was interrupted by the end of the run": max(_find_unclosed(lines).values(), default=0) <= cutoff_ns
     }
-    return Judgement(violations, coverage, _metrics(parts_by_bank, lines, responses), finished=finished)
+    return OracleResult(violations, coverage, _metrics(parts_by_bank, lines, responses), finished=finished)
 
 
 def _parts_by_transfer(ledger: Iterable[Line]) -> PartsByTransfer:
@@ -111,7 +111,7 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
     """Return the times in nanoseconds at which the coordinator was killed and restarted."""
     events = [
         line
-        for line in records.supervisor()
+        for line in records.supervisor_log()
         if line["process"] == COORDINATOR and line["event"] in ("started", "exited")
     ]
     crashed_ns = next((line["mono_ns"] for line in events if line["event"] == "exited" and line["status"] < 0), None)

@@ -19,7 +19,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bank import bank_of
 from scenarios.transactions._2pc_in_doubt.coordinator import NOT_LEADER
@@ -29,7 +29,7 @@ _RETRY_S = 0.05
 
 async def main(process: Process) -> None:
     payer = Payer(process)
-    await process.go()
+    await process.wait_for_start()
     await payer.pay()
 
 
@@ -38,7 +38,7 @@ class Payer:
 
     def __init__(self, process: Process) -> None:
         self._process = process
-        self._peers: dict[str, Caller] = {}
+        self._peers: dict[str, RpcClient] = {}
         self._coordinators: list[str] = list(process.args["coordinators"])  # the most recent leader comes first
 
     async def pay(self) -> None:
@@ -68,14 +68,14 @@ class Payer:
         else:
             history.fail(index, operation, {**transfer, "status": response.status if response else None})
 
-    async def _send_local_transfer(self, transfer: dict[str, Any]) -> Answer | None:
+    async def _send_local_transfer(self, transfer: dict[str, Any]) -> Response | None:
         fields = {name: transfer[name] for name in ("source", "target", "cents")}
         try:
             return await self._peer(bank_of(transfer["source"])).call("move", txn=transfer["id"], **fields)
-        except Unreached:
+        except RequestNotSent:
             return None
 
-    async def _send_cross_bank_transfer(self, transfer: dict[str, Any]) -> Answer | None:
+    async def _send_cross_bank_transfer(self, transfer: dict[str, Any]) -> Response | None:
         """Send a cross-bank transfer to the leader. Return None if no coordinator accepted it in time."""
         source = transfer["source"]
         target = transfer["target"]
@@ -94,18 +94,18 @@ class Payer:
             await asyncio.sleep(_RETRY_S)
         return None
 
-    async def _try_coordinator(self, coordinator: str, txn: str, parts: dict[str, Any]) -> Answer | None:
+    async def _try_coordinator(self, coordinator: str, txn: str, parts: dict[str, Any]) -> Response | None:
         """Send a transfer to one coordinator. Return None if it was definitely not accepted."""
         try:
             response = await self._peer(coordinator).call("transfer", txn=txn, parts=parts)
-        except Unreached:
+        except RequestNotSent:
             return None
         if response.status == NOT_LEADER:
             return None
         self._coordinators.sort(key=lambda name: name != coordinator)
         return response
 
-    def _peer(self, name: str) -> Caller:
+    def _peer(self, name: str) -> RpcClient:
         if name not in self._peers:
-            self._peers[name] = Caller(self._process.socket_of(name))
+            self._peers[name] = RpcClient(self._process.socket_path(name))
         return self._peers[name]

@@ -14,7 +14,7 @@ import random
 from collections.abc import Iterator
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 ACCOUNTS = 10
 ROUNDS = 46  # ten transfers each: five between the banks and five within one bank
@@ -60,7 +60,7 @@ def _account_pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="saga instead of 2PC",
         overrides={"protocol": "saga"},
         expect="PASS",
@@ -69,68 +69,68 @@ METAMORPHIC = (
             "until the coordinator restarts, and other payments continue"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="replicated log without a standby",
         overrides={"coord_log": "replicated"},
         expect="FAIL",
-        min_v=IN_DOUBT,
+        min_violations=IN_DOUBT,
         why="the log is available, but no coordinator is running to read it",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="standby without the log, crash before the decision",
         overrides={"coordinator": "raft"},
         expect="PASS",
         why="the standby presumes abort, which is correct only because nothing was decided yet",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="standby without the log, crash after the decision",
         overrides={"coordinator": "raft", "kill_point": "first_bank_told"},
         expect="FAIL",
-        min_v=IN_DOUBT,
+        min_violations=IN_DOUBT,
         why="the standby presumes abort, but one bank has already committed",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fixed variant, crash after the decision",
         base="canonical",
         overrides={"kill_point": "first_bank_told"},
         expect="PASS",
         why="the standby's compare-and-set of ABORT fails, so the standby applies the existing decision",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="heuristic abort before the decision",
         overrides={"heuristic": "abort"},
         expect="PASS",
         why="nothing was decided yet, so the banks' guess happens to match the coordinator's outcome",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="heuristic abort after the decision",
         overrides={"heuristic": "abort", "kill_point": "first_bank_told"},
         expect="FAIL",
-        min_v=IN_DOUBT,
+        min_violations=IN_DOUBT,
         why="the locks are released, but money is lost: one bank committed and the other aborted",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="shorter lock wait timeout",
         overrides={"lock_wait_ms": "500"},
         expect="FAIL",
-        min_v=IN_DOUBT,
+        min_violations=IN_DOUBT,
         why="blocked requests fail sooner, but the locks are held just as long",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="table-level locking",
         overrides={"lock_scope": "table", "kill_point": "one_in_doubt"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="a single in-doubt transfer blocks all payments at both banks",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="participant restart",
         overrides={"restart_bank": "yes"},
         expect="FAIL",
-        min_v=IN_DOUBT,
+        min_violations=IN_DOUBT,
         why="a prepared transfer is written to disk before the vote, so its lock is restored after the restart",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="fixed variant, participant restart",
         base="canonical",
         overrides={"restart_bank": "yes"},

@@ -23,7 +23,7 @@ from typing import Any, Protocol
 import msgspec
 
 from cluster.backends.etcd.interface import Kv, Refused
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown
+from scenarios.kit.calls import OK, OutcomeUnknown, RpcClient
 from scenarios.kit.process import Process
 from scenarios.lines import LineFile
 
@@ -109,7 +109,7 @@ class ReplicatedSagaLog:
 class TransferSaga:
     """Runs transfers as sagas, with the same interface as `TwoPhaseCommit`."""
 
-    def __init__(self, process: Process, log: SagaLog, banks: Mapping[str, Caller]) -> None:
+    def __init__(self, process: Process, log: SagaLog, banks: Mapping[str, RpcClient]) -> None:
         self._process = process
         self._log = log
         self._banks = banks

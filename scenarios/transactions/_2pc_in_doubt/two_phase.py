@@ -18,7 +18,7 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bankbook import Outcome
 from scenarios.transactions._2pc_in_doubt.decisions import DecisionLog
@@ -27,7 +27,7 @@ from scenarios.transactions._2pc_in_doubt.decisions import DecisionLog
 class TwoPhaseCommit:
     """The coordinator side of two-phase commit. Decisions are sent to `banks` in the mapping's order."""
 
-    def __init__(self, process: Process, decisions: DecisionLog, banks: Mapping[str, Caller]) -> None:
+    def __init__(self, process: Process, decisions: DecisionLog, banks: Mapping[str, RpcClient]) -> None:
         self._process = process
         self._decisions = decisions
         self._banks = banks
@@ -61,7 +61,7 @@ class TwoPhaseCommit:
         """Request a bank's vote. A missing response counts as no, although the bank may have prepared."""
         try:
             return (await self._banks[bank].call("prepare", txn=txn, **part)).status == OK
-        except (Unreached, OutcomeUnknown):
+        except (RequestNotSent, OutcomeUnknown):
             return False
 
     async def _send_decision(self, txn: str, decision: Outcome) -> None:

@@ -15,7 +15,7 @@ responding.
 from __future__ import annotations
 
 from cluster.check.once import exactly_once, repeats
-from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
+from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Records, RunParams, classify_intents
 
 SERVICE = "refundd"
 CLIENT = "sagad"
@@ -23,19 +23,19 @@ CRASHES = 3
 RETRIES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry` setting
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every refund was issued exactly once and confirmed."""
-    expected = [refund["id"] for refund in records.truth()["workload"]]
+    expected = [refund["id"] for refund in records.generated_input()["workload"]]
     ledger = records.ledger(SERVICE)
     history = records.history(CLIENT)
     refunded = [line for line in ledger if line["kind"] == "refunded"]
-    outcomes = asked(expected, history, RETRIES[params.toggles["retry"]])
+    outcomes = classify_intents(expected, history, RETRIES[params.settings["retry"]])
     replayed = [line for line in ledger if line["kind"] == "replayed"]
-    interrupted = {_refund_id(line) for line in records.stranded(SERVICE, CLIENT, "refunded")}
+    interrupted = {_refund_id(line) for line in records.unacknowledged_before_exit(SERVICE, CLIENT, "refunded")}
     fix_checks: dict[str, bool] = {}
     coverage = {"refundd crashed three times between commit and response": len(interrupted) >= CRASHES}
     full_fix = {"idempotency": "on", "key": "saga+step+kind", "store": "same_txn", "retry": "on"}
-    if full_fix.items() <= params.toggles.items():
+    if full_fix.items() <= params.settings.items():
         replayed_ids = {_refund_id(line) for line in replayed}
         fix_checks["each interrupted refund was retried and returned its stored result"] = (
             bool(interrupted) and interrupted <= replayed_ids
@@ -48,7 +48,9 @@ def judge(records: Records, params: Params) -> Judgement:
         "replayed": len(replayed),
     }
     finished = {"every refund got a response or was abandoned": not outcomes.unfinished}
-    return Judgement(_violations(expected, refunded, outcomes), coverage, metrics, cured=fix_checks, finished=finished)
+    return OracleResult(
+        _violations(expected, refunded, outcomes), coverage, metrics, fixed=fix_checks, finished=finished
+    )
 
 
 def _refund_id(line: Line) -> str:
@@ -56,7 +58,7 @@ def _refund_id(line: Line) -> str:
     return f"{line['order']}/{line['what']}"
 
 
-def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
+def _violations(expected: list[str], refunded: list[Line], outcomes: IntentOutcomes) -> tuple[Evidence, ...]:
     tally = exactly_once(expected, map(_refund_id, refunded))
     duplicates = [
         Evidence(
@@ -70,7 +72,7 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> t
     ]
     missing = [
         Evidence("missing_refund", (line.where,), f"{refund_id}: confirmed but never refunded", subjects=())
-        for refund_id, line in outcomes.told.items()
+        for refund_id, line in outcomes.succeeded.items()
         if refund_id in tally.missing
     ]
     unknown = [
@@ -84,7 +86,7 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> t
     ]
     rejected = [
         Evidence("refused", (line.where,), f"{refund_id}: refund request rejected", subjects=())
-        for refund_id, line in outcomes.refused.items()
+        for refund_id, line in outcomes.rejected.items()
     ]
     first_refund = {_refund_id(line): line for line in reversed(refunded)}
     unexpected = [
@@ -94,6 +96,6 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> t
             f"{refund_id}: refunded but not in the workload",
             subjects=(),
         )
-        for refund_id in tally.strange  # not in the workload
+        for refund_id in tally.unexpected  # not in the workload
     ]
     return (*duplicates, *missing, *unknown, *rejected, *unexpected)

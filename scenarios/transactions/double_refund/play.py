@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 ORDERS = 20
 GOODS_CENTS = 50_00
@@ -34,53 +34,53 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="results stored in memory",
         base="canonical",
         overrides={"store": "memory"},
         expect="FAIL",
-        min_v=CRASHES,
+        min_violations=CRASHES,
         why="the crash that loses the response also loses the stored result",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="results stored in a separate transaction",
         base="canonical",
         overrides={"store": "separate"},
         expect="FAIL",
-        min_v=CRASHES,
+        min_violations=CRASHES,
         why="the crash falls between the two transactions, so the refund is committed but its key is not",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="order ID as the key",
         base="canonical",
         overrides={"key": "order"},
         expect="FAIL",
-        min_v=ORDERS,
+        min_violations=ORDERS,
         why="the key is too broad: the shipping refund is treated as a retry of the goods refund and never issued",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="new key per attempt",
         base="canonical",
         overrides={"key": "per_attempt"},
         expect="FAIL",
-        min_v=CRASHES,
+        min_violations=CRASHES,
         why="the server sees a different key and treats the retry as a new request",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="key ignored by the server",
         overrides={"key": "saga+step+kind", "store": "same_txn"},
         expect="FAIL",
-        min_v=CRASHES,
+        min_violations=CRASHES,
         why="a client's key has no effect unless the server deduplicates requests",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="no retries",
         overrides={"retry": "off"},
         expect="FAIL",
-        min_v=CRASHES,
+        min_violations=CRASHES,
         why="no refund is duplicated, but three have an unknown outcome",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="stable key and transactional deduplication",
         overrides={"key": "saga+step+kind", "store": "same_txn", "idempotency": "on"},
         expect="PASS",

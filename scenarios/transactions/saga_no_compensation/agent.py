@@ -14,16 +14,16 @@ from __future__ import annotations
 
 import asyncio
 
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation.journey import REQUESTED, open_journey_bus
 
 
 async def main(process: Process) -> None:
     bookings = process.args["bookings"]
-    flight, hotel = [await Caller.connect(process.socket_of(service)) for service in ("flight", "hotel")]
+    flight, hotel = [await RpcClient.connect(process.socket_path(service)) for service in ("flight", "hotel")]
     async with open_journey_bus(process) as bus:
-        await process.go()
+        await process.wait_for_start()
         for booking in bookings:
             index = process.history.invoke("request", booking)
             await bus.publish(REQUESTED, booking)
@@ -37,7 +37,7 @@ async def main(process: Process) -> None:
         process.trace("agent.settled")
 
 
-async def _are_all_settled(flight: Caller, hotel: Caller, booking_count: int) -> bool:
+async def _are_all_settled(flight: RpcClient, hotel: RpcClient, booking_count: int) -> bool:
     """Return whether the hotel has handled every booking and the number of valid tickets equals that of rooms."""
     rooms = (await hotel.call_until_answered("status")).body
     tickets = (await flight.call_until_answered("status")).body

@@ -50,7 +50,7 @@ class Bookings:
             state = self._state(booking)
             if state is not None and once:
                 return Entry("repeated", {"booking": booking}), state == "booked"
-            if self._places is not None and self.taken() >= self._places:
+            if self._places is not None and self.booked_count() >= self._places:
                 return self._insert(booking, "refused", None), False
             return self._insert(booking, "booked", self._db.execute(_LOWEST_FREE_PLACE).fetchone()[0]), True
 
@@ -69,11 +69,11 @@ class Bookings:
                 self._db, "cancelled", {"booking": booking, "places": [place for (place,) in rows]}
             )
 
-    def taken(self) -> int:
+    def booked_count(self) -> int:
         """Return the number of places that are currently booked."""
         return self._count("booked")
 
-    def refused(self) -> int:
+    def rejected_count(self) -> int:
         """Return the number of requests that were rejected because no place was free."""
         return self._count("refused")
 

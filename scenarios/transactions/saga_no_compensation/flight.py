@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Any
 
 from scenarios.kit.bus import Bus
-from scenarios.kit.calls import OK, Caller, Handler, serve
+from scenarios.kit.calls import OK, Handler, RpcClient, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation import journey
@@ -20,23 +20,23 @@ from scenarios.transactions.saga_no_compensation.bookings import Bookings
 
 
 async def main(process: Process) -> None:
-    bookings = Bookings(process.work / f"{process.name}.sqlite")
+    bookings = Bookings(process.work_dir / f"{process.name}.sqlite")
     ledger = await bookings.ledger(process)
-    flight = Flight(process, bookings, ledger, Caller(process.socket_of("payd")))
+    flight = Flight(process, bookings, ledger, RpcClient(process.socket_path("payd")))
     methods: dict[str, Handler] = {"book": flight.book, "cancel": flight.cancel, "status": flight.status}
-    await serve(process.socket_of(process.name), methods, process.tasks)
+    await serve(process.socket_path(process.name), methods, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
             await journey.listen(
                 process, bus, journey.REQUESTED, lambda booking: flight.on_booking_requested(bus, booking)
             )
-        await process.for_ever()
+        await process.serve_forever()
 
 
 class Flight:
     """The airline's RPC handlers and its subscriber for booking requests."""
 
-    def __init__(self, process: Process, bookings: Bookings, ledger: Ledger, payd: Caller) -> None:
+    def __init__(self, process: Process, bookings: Bookings, ledger: Ledger, payd: RpcClient) -> None:
         self._process = process
         self._bookings = bookings
         self._ledger = ledger
@@ -58,4 +58,4 @@ class Flight:
         return OK, {}
 
     async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        return OK, {"taken": self._bookings.taken()}
+        return OK, {"taken": self._bookings.booked_count()}

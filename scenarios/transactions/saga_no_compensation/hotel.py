@@ -22,16 +22,16 @@ from scenarios.transactions.saga_no_compensation.bookings import Bookings
 
 
 async def main(process: Process) -> None:
-    bookings = Bookings(process.work / f"{process.name}.sqlite", process.args["rooms"])
+    bookings = Bookings(process.work_dir / f"{process.name}.sqlite", process.args["rooms"])
     ledger = await bookings.ledger(process)
     hotel = Hotel(process, bookings, ledger)
-    await serve(process.socket_of(process.name), {"book": hotel.book, "status": hotel.status}, process.tasks)
+    await serve(process.socket_path(process.name), {"book": hotel.book, "status": hotel.status}, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
             await journey.listen(
                 process, bus, journey.FLIGHT_BOOKED, lambda booking: hotel.on_flight_booked(bus, booking)
             )
-        await process.for_ever()
+        await process.serve_forever()
 
 
 class Hotel:
@@ -54,4 +54,4 @@ class Hotel:
         return (OK if has_room else journey.FULL), {}
 
     async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        return OK, {"taken": self._bookings.taken(), "refused": self._bookings.refused()}
+        return OK, {"taken": self._bookings.booked_count(), "refused": self._bookings.rejected_count()}

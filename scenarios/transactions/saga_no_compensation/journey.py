@@ -14,7 +14,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from scenarios.kit.bus import Bus, open_bus
-from scenarios.kit.calls import OK, Caller
+from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
 
 REQUESTED = "booking.requested"
@@ -27,31 +27,31 @@ FULL = 409  # no place is available
 @asynccontextmanager
 async def open_journey_bus(process: Process) -> AsyncIterator[Bus]:
     """Open the message bus as configured by the `bus`, `delivery` and `ack` settings."""
-    qos = 0 if process.toggle("delivery") == "qos0" else 1
-    async with open_bus(process, process.toggle("bus"), qos=qos, acks_itself=process.toggle("ack") == "before") as bus:
+    qos = 0 if process.setting("delivery") == "qos0" else 1
+    async with open_bus(process, process.setting("bus"), qos=qos, auto_ack=process.setting("ack") == "before") as bus:
         yield bus
 
 
 def is_choreography(process: Process) -> bool:
-    return process.toggle("style") == "choreography"
+    return process.setting("style") == "choreography"
 
 
 def has_idempotent_steps(process: Process) -> bool:
     """Return whether repeated steps are deduplicated."""
-    return process.toggle("idempotent_steps") == "on"
+    return process.setting("idempotent_steps") == "on"
 
 
 async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[str, Any]], Awaitable[None]]) -> None:
     """Subscribe to a topic and handle its messages forever, one at a time, acknowledging each afterwards."""
     await bus.subscribe(topic)
-    process.ready()
+    process.report_ready()
     while True:
         delivery = await bus.next()
         await handle(delivery.body)
         await bus.ack(delivery)
 
 
-async def call_payd(process: Process, payd: Caller, method: str, booking: dict[str, Any]) -> None:
+async def call_payd(process: Process, payd: RpcClient, method: str, booking: dict[str, Any]) -> None:
     """Charge or refund a booking, retrying until payd responds. The idempotency key is the same on every retry."""
     value = {"order": booking["id"], "cents": booking["cents"], "key": f"{booking['id']}/{method}"}
     index = process.history.invoke(method, value)

@@ -18,7 +18,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from scenarios.records import Evidence, Judgement, Line, Params, Records
+from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 ROOMS = 18
 GRACE_S = 5.0  # time allowed for sagas to finish after the last fault
@@ -46,9 +46,9 @@ _ATTRIBUTE_BY_RECORD_KIND = {
 }
 
 
-def judge(records: Records, params: Params) -> Judgement:
+def judge(records: Records, params: RunParams) -> OracleResult:
     """Check that every booking was either completed or fully compensated."""
-    expected = [booking["id"] for booking in records.truth()["workload"]]
+    expected = [booking["id"] for booking in records.generated_input()["workload"]]
     bookings = _group_by_booking(records)
     rejections = [line for recorded in bookings.values() for line in recorded.rejections]
     rejected = {booking for booking, recorded in bookings.items() if recorded.rejections}
@@ -64,8 +64,8 @@ def judge(records: Records, params: Params) -> Judgement:
         "all sagas finished, or had 5 s to finish after the last fault": settled
         or _seconds_after_last_fault(records) >= GRACE_S * params.scale,
     }
-    if params.toggles["handler_crash"] == "once" and params.toggles["compensation"] == "on":
-        last_event = records.last_words("comp", 1)
+    if params.settings["handler_crash"] == "once" and params.settings["compensation"] == "on":
+        last_event = records.last_event_before_kill("comp", 1)
         coverage["the compensator crashed between refund and cancellation"] = (
             last_event is not None and last_event["event"] == "comp.refunded_not_cancelled"
         )
@@ -76,7 +76,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "tries": len(records.trace("coord", "saga.compensating")),
     }
     finished = {"the hotel responded to every booking": set(expected) <= handled}
-    return Judgement(
+    return OracleResult(
         (*_violations(expected, bookings), *_double_assignments(records)), coverage, metrics, finished=finished
     )
 
@@ -182,14 +182,14 @@ def _all_while_down(records: Records, process: str, lines: list[Line]) -> bool:
 
     A record's timestamp is the time at which it was written, which is after its effect.
     """
-    deaths = records.deaths(process, killed=True)
-    births = records.births(process)
+    deaths = records.exit_times_ns(process, killed=True)
+    births = records.start_times_ns(process)
     return bool(deaths) and len(births) > 1 and all(deaths[0] < line["mono_ns"] < births[1] for line in lines)
 
 
 def _crashed_before_compensation(records: Records, bookings: dict[str, BookingRecords]) -> bool:
     """Return whether `coord` crashed after the last rejection that it saw and before that booking's refund."""
-    deaths = records.deaths("coord", killed=True)
+    deaths = records.exit_times_ns("coord", killed=True)
     rejections_seen = [
         line
         for line in records.trace("coord", "saga.after_fail_before_compensate")
@@ -204,10 +204,10 @@ def _crashed_before_compensation(records: Records, bookings: dict[str, BookingRe
 
 def _seconds_after_last_fault(records: Records) -> float:
     """Return the seconds from the end of the last fault to the next process exit."""
-    healed_ns = [line["mono_ns"] for line in records.faults() if line.get("phase") == "ended"]
+    healed_ns = [line["mono_ns"] for line in records.fault_log() if line.get("phase") == "ended"]
     exits_ns = [
         line["mono_ns"]
-        for line in records.supervisor()
+        for line in records.supervisor_log()
         if healed_ns and line["event"] == "exited" and line["mono_ns"] > healed_ns[-1]
     ]
     return (min(exits_ns) - healed_ns[-1]) / 1e9 if exits_ns else 0.0

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import Metamorphic
+from scenarios.model import MetamorphicCase
 
 BOOKINGS = 30
 ROOMS = 18
@@ -29,21 +29,21 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
-    Metamorphic(
+    MetamorphicCase(
         name="compensation with QoS 0",
         overrides={"compensation": "on"},
         expect="FAIL",
-        min_v=REJECTED_BOOKINGS,
+        min_violations=REJECTED_BOOKINGS,
         why="events published while the compensator is down are never redelivered",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="compensation with Redis pub/sub",
         overrides={"compensation": "on", "bus": "redis"},
         expect="FAIL",
-        min_v=REJECTED_BOOKINGS,
+        min_violations=REJECTED_BOOKINGS,
         why="pub/sub also delivers only to connected subscribers",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="persistent session without a handler crash",
         overrides=_DURABLE_COMPENSATION,
         expect="PASS",
@@ -51,50 +51,50 @@ METAMORPHIC = (
             "the broker retains the missed events, and early acknowledgment is harmless while the handler keeps running"
         ),
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="acknowledge before handling",
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="the crash loses messages that the library already acknowledged, and the broker does not redeliver them",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="acknowledge after handling, idempotent",
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after", "idempotent_steps": "on"},
         expect="PASS",
         why="the message is redelivered, and the steps that already completed have no further effect",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="acknowledge after handling, not idempotent",
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after"},
         expect="FAIL",
-        min_v=1,
+        min_violations=1,
         why="the message is redelivered, and the refund is issued a second time",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="orchestrator without retries",
         base="canonical",
         overrides={"retry_until_confirmed": "off"},
         expect="FAIL",
-        min_v=REJECTED_BOOKINGS,
+        min_violations=REJECTED_BOOKINGS,
         why="the orchestrator sends its only compensation request while the compensator is down",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="orchestrator without compensation",
         base="canonical",
         overrides={"compensation": "off"},
         expect="FAIL",
-        min_v=REJECTED_BOOKINGS,
+        min_violations=REJECTED_BOOKINGS,
         why="the saga has no compensation step, so it ends without a refund",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="orchestrator on Redis Streams",
         base="canonical",
         overrides={"bus": "redis"},
         expect="PASS",
         why="the orchestrator works with any message bus that retains requests",
     ),
-    Metamorphic(
+    MetamorphicCase(
         name="orchestrator with a handler crash",
         base="canonical",
         overrides={"handler_crash": "once"},

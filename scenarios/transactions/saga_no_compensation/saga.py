@@ -33,7 +33,7 @@ class Saga(msgspec.Struct, frozen=True):
 
     id: str
     args: dict[str, Any]
-    at: int = 0
+    completed_steps: int = msgspec.field(default=0, name="at")
     phase: Phase = "forward"
     version: int = 0
 
@@ -44,28 +44,28 @@ Plan = tuple[Step, ...]
 def next_action(plan: Plan, saga: Saga) -> str | None:
     """Return the name of the next step or compensation, or None if the saga has ended."""
     if saga.phase == "forward":
-        return plan[saga.at].name
-    return plan[saga.at - 1].undo if saga.phase == "undoing" else None
+        return plan[saga.completed_steps].name
+    return plan[saga.completed_steps - 1].undo if saga.phase == "undoing" else None
 
 
 def confirm_action(plan: Plan, saga: Saga) -> Saga:
     """Return the state after the current step or compensation is confirmed."""
     if saga.phase == "forward":
-        at = saga.at + 1
+        at = saga.completed_steps + 1
         return _transition(saga, at, "done" if at == len(plan) else "forward")
     assert saga.phase == "undoing", f"saga {saga.id} has no pending action"
-    return _next_compensation(plan, saga, saga.at - 1)
+    return _next_compensation(plan, saga, saga.completed_steps - 1)
 
 
 def reject_step(plan: Plan, saga: Saga) -> Saga:
     """Return the state after the current step is rejected without effect."""
     assert saga.phase == "forward", "a compensation cannot be rejected"
-    return _next_compensation(plan, saga, saga.at)
+    return _next_compensation(plan, saga, saga.completed_steps)
 
 
 def abandon(saga: Saga) -> Saga:
     """Return the state after the orchestrator stops retrying a compensation."""
-    return _transition(saga, saga.at, "stuck")
+    return _transition(saga, saga.completed_steps, "stuck")
 
 
 def _next_compensation(plan: Plan, saga: Saga, at: int) -> Saga:
@@ -75,4 +75,4 @@ def _next_compensation(plan: Plan, saga: Saga, at: int) -> Saga:
 
 
 def _transition(saga: Saga, at: int, phase: Phase) -> Saga:
-    return msgspec.structs.replace(saga, at=at, phase=phase, version=saga.version + 1)
+    return msgspec.structs.replace(saga, completed_steps=at, phase=phase, version=saga.version + 1)

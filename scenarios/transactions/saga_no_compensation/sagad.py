@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import Caller, OutcomeUnknown, Unreached
+from scenarios.kit.calls import OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation import journey
@@ -59,7 +59,7 @@ class Orchestrator:
     def __init__(self, process: Process, log: SagaLog) -> None:
         self._process = process
         self._log = log
-        self._services = {service: Caller(process.socket_of(service)) for service, _ in _RPC_BY_ACTION.values()}
+        self._services = {service: RpcClient(process.socket_path(service)) for service, _ in _RPC_BY_ACTION.values()}
 
     async def begin(self, booking: dict[str, Any]) -> None:
         """Log and start the saga for a booking request. A duplicate request is ignored."""
@@ -88,7 +88,7 @@ class Orchestrator:
 
     def _plan(self, saga: Saga) -> Plan:
         """Return the saga's plan. A compensation in progress completes even if the setting is turned off."""
-        compensates = saga.phase == "undoing" or self._process.toggle("compensation") == "on"
+        compensates = saga.phase == "undoing" or self._process.setting("compensation") == "on"
         return (Step("flight", "undo_flight" if compensates else ""), Step("room"))
 
     async def _perform(self, saga: Saga, action: str) -> Saga:
@@ -112,8 +112,8 @@ class Orchestrator:
             self._process.trace("saga.compensating", booking=saga.id, tries=tries)
             try:
                 await self._services[service].call(method, within_ms=self._process.args["patience_ms"], **saga.args)
-            except (Unreached, OutcomeUnknown):
-                if self._process.toggle("retry_until_confirmed") == "off":
+            except (RequestNotSent, OutcomeUnknown):
+                if self._process.setting("retry_until_confirmed") == "off":
                     return False
                 await asyncio.sleep(self._process.args["retry_ms"] / 1_000)
             else:

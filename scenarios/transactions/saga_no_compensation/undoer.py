@@ -12,30 +12,30 @@ from __future__ import annotations
 
 from typing import Any
 
-from scenarios.kit.calls import OK, Caller, serve
+from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation import journey
 
 
 async def main(process: Process) -> None:
-    compensator = Compensator(process, Caller(process.socket_of("payd")), Caller(process.socket_of("flight")))
-    await serve(process.socket_of(process.name), {"undo": compensator.undo}, process.tasks)
+    compensator = Compensator(process, RpcClient(process.socket_path("payd")), RpcClient(process.socket_path("flight")))
+    await serve(process.socket_path(process.name), {"undo": compensator.undo}, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
             await journey.listen(process, bus, journey.ROOM_REFUSED, compensator.on_room_refused)
-        await process.for_ever()
+        await process.serve_forever()
 
 
 class Compensator:
     """The compensator's RPC handler and its subscriber for room rejections."""
 
-    def __init__(self, process: Process, payd: Caller, flight: Caller) -> None:
+    def __init__(self, process: Process, payd: RpcClient, flight: RpcClient) -> None:
         self._process = process
         self._payd = payd
         self._flight = flight
 
     async def on_room_refused(self, booking: dict[str, Any]) -> None:
-        if self._process.toggle("compensation") == "on":
+        if self._process.setting("compensation") == "on":
             await self.undo(booking)
         else:
             self._process.trace("comp.ignored", booking=booking["id"])

@@ -124,6 +124,6 @@ def test_credentials_are_decoded_once_and_omitted_from_the_location() -> None:
 def test_tls_file_paths_are_made_absolute(form: UrlFormat, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "my ca.pem").touch()
     monkeypatch.chdir(tmp_path)
-    (address,) = parse_urls(form, f"{form.secure}://h:1?CAcert=my%20ca.pem")
+    (address,) = parse_urls(form, f"{form.tls_scheme}://h:1?CAcert=my%20ca.pem")
     assert address.options == {form.file_options["cacert"]: str(tmp_path / "my ca.pem")}
     assert parse_urls(form, address.url) == (address,)

@@ -24,7 +24,7 @@ PASSWORD, ENCODED = "p@ss:w/rd?", "p%40ss%3Aw%2Frd%3F"
 def refused(kind: str, *urls: str) -> list[str]:
     """Probe the URLs, and return the error messages without their location prefix."""
     found = probe_backends({url: ProbeRequest(kind, (url,), 1) for url in urls})
-    said = [found[url].refused for url in urls]
+    said = [found[url].error for url in urls]
     assert not any("p@ss" in line or "guessed" in line or "\n" in line for line in said)
     return [line.partition(": ")[2] for line in said]
 
@@ -124,9 +124,9 @@ def test_probe_requires_only_enough_servers(tmp_path: Path) -> None:
     with redis_server(tmp_path) as url:
         urls = (url, "redis://localhost:1", "redis://localhost:2")
         found = probe_backends({str(enough): ProbeRequest("redis", urls, enough) for enough in (1, 2)})
-    assert found["1"].refused == ""
+    assert found["1"].error == ""
     why = "connection refused"
-    assert found["2"].refused == f"localhost:1: {why}; localhost:2: {why}"
+    assert found["2"].error == f"localhost:1: {why}; localhost:2: {why}"
 
 
 @pytest.mark.parametrize(

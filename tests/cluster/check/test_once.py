@@ -13,14 +13,14 @@ KEYS = st.sampled_from("abcdef")
 @hypothesis.given(st.sets(KEYS), st.lists(KEYS))
 def test_every_effect_is_accounted_for(wanted: set[str], effects: list[str]) -> None:
     count = exactly_once(sorted(wanted), effects)
-    assert len(effects) == len(wanted) - len(count.missing) + len(count.strange) + sum(count.extra.values())
+    assert len(effects) == len(wanted) - len(count.missing) + len(count.unexpected) + sum(count.extra.values())
     assert not set(count.missing) & set(effects)
-    assert not set(count.strange) & wanted
+    assert not set(count.unexpected) & wanted
 
 
 def test_example_counts() -> None:
     count = exactly_once(["a", "b"], ["a", "a", "a", "z"])
-    assert (count.extra, count.missing, count.strange) == ({"a": 2}, ("b",), ("z",))
+    assert (count.extra, count.missing, count.unexpected) == ({"a": 2}, ("b",), ("z",))
 
 
 def test_duplicates_follow_the_first_occurrence() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 
 
 def outcomes_by_overrides(real_runs, slug):
@@ -10,5 +10,5 @@ def outcomes_by_overrides(real_runs, slug):
     results = real_runs.cases(slug)
     return {
         " ".join(f"{name}={value}" for name, value in sorted(case.overrides.items())): results[case.name]["outcome"]
-        for case in load(slug).play.METAMORPHIC
+        for case in load_incident(slug).workload_module.METAMORPHIC
     }

@@ -79,4 +79,4 @@ async def test_all_redis_keys_expire(port: RedisClient) -> None:
     await port.script(PFADD_SCRIPT, ("faultline:own",), *USERS[:10])
     keys = await port.keys("faultline:")
     assert {"faultline:1", "faultline:2", "faultline:own"} <= {*keys}
-    assert all([await port.left_ms(key) > 0 for key in keys])
+    assert all([await port.ttl_ms(key) > 0 for key in keys])

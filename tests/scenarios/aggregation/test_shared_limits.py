@@ -46,7 +46,7 @@ async def test_five_gateways_together_admit_exactly_the_limit(port: RedisClient,
 
     assert sum(await asyncio.gather(*(count_admitted(gateway) for gateway in gateways))) == LIMIT.requests
     assert await gateways[0].admit("bob", 0.0)
-    assert 0 < await port.left_ms("run:rl:ann") <= LIMIT.period_ms
+    assert 0 < await port.ttl_ms("run:rl:ann") <= LIMIT.period_ms
 
 
 async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: RedisClient) -> None:
@@ -79,13 +79,13 @@ async def test_only_the_atomic_script_sets_the_ttl_with_the_first_increment(port
     ttls_ms = list[int]()
 
     async def record_ttl() -> None:
-        ttls_ms.append(await port.left_ms("run:rl:ann"))
+        ttls_ms.append(await port.ttl_ms("run:rl:ann"))
 
     for atomic in (False, True):
         await build_central_counter(
             SharedCounters(port, "run:", 20_000.0), atomic=atomic, after_first_increment=record_ttl
         ).admit("ann", 0.0)
-        assert await port.left_ms("run:rl:ann") > 0
+        assert await port.ttl_ms("run:rl:ann") > 0
         await port.remove(["run:rl:ann"])
     assert ttls_ms[0] == -1
     assert ttls_ms[1] > 0

@@ -58,7 +58,7 @@ async def test_redis_buckets_match_in_memory_buckets(port: RedisClient) -> None:
     for at in (0.0, 4.0, 10.5, 11.0, 30.0, 29.0, 31.0, 31.0, 31.0, 90.0, *[100.0] * 6, 104.0, 110.25):
         assert await in_redis.admit("ann", at) is await in_memory.admit("ann", at), at
         assert await in_redis.level("ann", at) == pytest.approx(await in_memory.level("ann", at)), at
-    assert 0 < await port.left_ms("run:tb:ann") <= 60_050
+    assert 0 < await port.ttl_ms("run:tb:ann") <= 60_050
 
 
 @pytest.mark.processes

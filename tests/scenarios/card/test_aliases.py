@@ -8,7 +8,7 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.aliases import standard_value
-from scenarios.card.faults import Verb
+from scenarios.card.faults import FaultType
 from scenarios.card.model import parse_spec
 from scenarios.records.outcome import fault_name
 
@@ -69,7 +69,7 @@ says = "The link is faulty."
 @pytest.mark.parametrize(("alias", "stored", "fields"), [("partition", "cut", ""), ("latency", "slow", "delay_ms = 5")])
 def test_standard_fault_verbs_give_the_same_spec(alias, stored, fields, phase):
     spec = parse_spec(spec_with_fault(alias, fields, f"{phase}:{alias}"), "spec")
-    assert spec.fault[-1].do == stored
+    assert spec.faults[-1].do == stored
     assert spec == parse_spec(spec_with_fault(stored, fields, f"{phase}:{stored}"), "spec")
 
 
@@ -94,4 +94,4 @@ def test_malformed_tables_are_reported_by_validation(table):
 
 
 def test_spec_errors_and_reports_use_the_same_verb_names():
-    assert [*map(standard_value, get_args(Verb))] == [*map(fault_name, get_args(Verb))]
+    assert [*map(standard_value, get_args(FaultType))] == [*map(fault_name, get_args(FaultType))]

@@ -57,14 +57,14 @@ def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) 
 def test_demo_table_is_optional() -> None:
     card = parse_spec(TEXT.partition("\n[demo]")[0], "incident.toml")
     asked = build_questions(card)
-    assert (card.demo, asked.headline, asked.guesses) == (None, "", ())
+    assert (card.demo, asked.headline, asked.outcomes) == (None, "", ())
     assert build_questions(parse_spec(TEXT, "incident.toml")).causes == asked.causes
 
 
 def test_answers_have_a_stable_shuffled_order() -> None:
     card = parse_spec(TEXT, "incident.toml")
     assert card.demo is not None
-    guesses = build_questions(card).guesses
+    guesses = build_questions(card).outcomes
     assert [answer.text for answer in guesses if answer.right] == [card.demo.right]
     turned = replace(card, demo=replace(card.demo, wrong=card.demo.wrong[::-1]))
-    assert build_questions(turned).guesses == guesses
+    assert build_questions(turned).outcomes == guesses

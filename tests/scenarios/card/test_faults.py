@@ -10,7 +10,7 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.model import parse_spec
-from scenarios.catalog import Entry, entries
+from scenarios.catalog import CatalogEntry, list_entries
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
 BEFORE, _, _REST = FILE.read_text(encoding="utf-8").partition("[[fault]]")
@@ -162,9 +162,9 @@ def test_process_cannot_have_a_proxys_name() -> None:
 
 
 @pytest.mark.parametrize(
-    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+    "found", [found for found in list_entries() if found.spec is not None], ids=lambda found: found.row.slug
 )
-def test_fault_reason_contains_no_duration(found: Entry) -> None:
+def test_fault_reason_contains_no_duration(found: CatalogEntry) -> None:
     """The reason is shown next to the fault's duration, which is scaled up on a busy machine."""
-    assert found.card is not None
-    assert not [fault.why for fault in found.card.fault if re.search(r"\d s\b", fault.why)]
+    assert found.spec is not None
+    assert not [fault.why for fault in found.spec.faults if re.search(r"\d s\b", fault.why)]

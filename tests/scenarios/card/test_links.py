@@ -13,10 +13,10 @@ from scenarios.card.links import (
     ResponseFault,
     Sides,
     crossing_pairs,
+    parse_link_target,
+    parse_one_way_link,
     plan_proxies,
     proxies_between_members,
-    read_one_way_link,
-    read_sides,
     rules_by_link,
 )
 
@@ -43,16 +43,16 @@ ROLES = {"kv.leader": ("kv2",), "kv.followers": ("kv1", "kv3"), "kv": GROUPS["kv
     ],
 )
 def test_sides_are_parsed_as_on_the_command_line(target: str, sides: Sides | None) -> None:
-    assert read_sides(target) == sides
+    assert parse_link_target(target) == sides
 
 
 @pytest.mark.parametrize(("target", "way"), [("a>b", ("a", "b")), ("a | b", None), ("a b > c", None)])
 def test_arrow_selects_one_direction_of_a_link(target: str, way: Pair | None) -> None:
-    assert read_one_way_link(target) == way
+    assert parse_one_way_link(target) == way
 
 
 def across(target: str) -> set[Pair]:
-    sides = read_sides(target)
+    sides = parse_link_target(target)
     assert sides is not None
     return set(crossing_pairs(sides, lambda word: ROLES.get(word, (word,))))
 
@@ -85,11 +85,12 @@ def test_rules_compose_in_any_order() -> None:
 def test_response_faults_accumulate_and_resets_persist() -> None:
     eaten, held = ResponseFault(0, "payment", ("p-1",), 1), ResponseFault(1, "payment", ("p-2",), 1, hold_ms=5.0)
     steps = [
-        ActiveLinkFault(i, "drop_response", frozenset({AB}), answers=answers) for i, answers in enumerate((eaten, held))
+        ActiveLinkFault(i, "drop_response", frozenset({AB}), response_fault=answers)
+        for i, answers in enumerate((eaten, held))
     ]
     assert rules_by_link(steps, {AB: 2})[AB] == LinkRule(LinkFault("a", "b", lease=2), (eaten, held), resets=2)
-    assert rules_by_link([standing(0, "reset")], {AB: 1})[AB].refused
-    assert not rules_by_link([], {AB: 1})[AB].refused
+    assert rules_by_link([standing(0, "reset")], {AB: 1})[AB].rejects_connections
+    assert not rules_by_link([], {AB: 1})[AB].rejects_connections
 
 
 def test_each_server_of_a_group_gets_a_proxy() -> None:
@@ -111,4 +112,4 @@ def test_each_members_proxy_covers_its_links_to_all_peers() -> None:
 
 def test_link_to_one_server_gets_one_proxy() -> None:
     (one,) = plan_proxies([Link("w1", "kv3")], GROUPS)
-    assert (one.dst, one.backend, one.rank) == ("kv3", "kv", 2)
+    assert (one.dst, one.backend, one.server_index) == ("kv3", "kv", 2)

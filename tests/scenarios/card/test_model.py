@@ -13,8 +13,8 @@ from cluster.core.errors import UsageError
 from scenarios.card.backends import needed_backends
 from scenarios.card.model import parse_spec, resolve_settings, spec_for_settings, with_live_setting, without_faults
 from scenarios.card.parts import duration_ms
-from scenarios.card.processes import Proc, arguments
-from scenarios.catalog import load
+from scenarios.card.processes import ProcessSpec, resolve_arguments
+from scenarios.catalog import load_incident
 from scenarios.verdict.matrix import name_of_run, plan_runs
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
@@ -182,18 +182,18 @@ def test_all_errors_of_a_file_are_reported_together() -> None:
 )
 def test_invalid_setting_is_rejected_in_one_line(setting: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
-        resolve_settings(load("stale-lock-holder").card, "broken", [setting])
+        resolve_settings(load_incident("stale-lock-holder").spec, "broken", [setting])
     assert said in str(caught.value)
     assert len(str(caught.value).splitlines()) == 1
 
 
 @pytest.mark.parametrize("setting", ["fencing=on", "Fencing=ON", "fencing = yes", " FENCING=true"])
 def test_setting_accepts_alternative_spellings(setting: str) -> None:
-    assert resolve_settings(load("stale-lock-holder").card, "broken", [setting])["fencing"] == "on"
+    assert resolve_settings(load_incident("stale-lock-holder").spec, "broken", [setting])["fencing"] == "on"
 
 
 def test_only_hot_settings_can_be_changed_during_a_run() -> None:
-    card = load("stale-lock-holder").card
+    card = load_incident("stale-lock-holder").spec
     before = resolve_settings(card, "broken", [])
     assert with_live_setting(card, before, "fencing", "on") == {**before, "fencing": "on"}
     for name, value, said in (
@@ -214,20 +214,22 @@ def test_unavailable_value_is_rejected_with_a_reason() -> None:
 
 
 def test_former_value_name_is_accepted() -> None:
-    card = load("2pc-in-doubt").card
+    card = load_incident("2pc-in-doubt").spec
     assert resolve_settings(card, "broken", ["protocol=2PC"])["protocol"] == "two-phase"
 
 
 def test_invalid_combination_is_rejected_with_a_reason() -> None:
-    card = load("stale-lock-holder").card
-    with pytest.raises(UsageError, match=re.escape(f"lock=redlock5 with fencing=on: {card.conflict[0].why}")):
+    card = load_incident("stale-lock-holder").spec
+    with pytest.raises(UsageError, match=re.escape(f"lock=redlock5 with fencing=on: {card.conflicts[0].why}")):
         resolve_settings(card, "canonical", ["lock=redlock5"])
 
 
 def test_setting_that_is_invalid_alone_has_a_reason() -> None:
-    found = {name_of_run(settings): why for settings, why in plan_runs(load("lock-leak-crash").card).items()}
+    found = {name_of_run(settings): why for settings, why in plan_runs(load_incident("lock-leak-crash").spec).items()}
     assert [setting for setting, why in found.items() if why] == ["crash=midway"]
-    assert any(found["crash=midway"].endswith(conflict.why) for conflict in load("lock-leak-crash").card.conflict)
+    assert any(
+        found["crash=midway"].endswith(conflict.why) for conflict in load_incident("lock-leak-crash").spec.conflicts
+    )
     assert found["ttl=2s"] == ""
 
 
@@ -260,18 +262,18 @@ def test_a_store_finds_its_registry(old: str, new: str, said: str) -> None:
 
 def test_only_the_backends_that_are_used_are_needed() -> None:
     card = parse_spec(TEXT, "f")
-    assert list(needed_backends(card.backend, resolve_settings(card, "broken", []))) == ["redis"]
-    assert list(needed_backends(card.backend, resolve_settings(card, "broken", ["lock=redlock5"]))) == ["redlock"]
+    assert list(needed_backends(card.backends, resolve_settings(card, "broken", []))) == ["redis"]
+    assert list(needed_backends(card.backends, resolve_settings(card, "broken", ["lock=redlock5"]))) == ["redlock"]
 
 
 def test_only_processes_enabled_by_the_settings_are_included() -> None:
     card = parse_spec(TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"'), "f")
-    assert [proc.name for proc in spec_for_settings(card, resolve_settings(card, "broken", [])).proc] == [
+    assert [proc.name for proc in spec_for_settings(card, resolve_settings(card, "broken", [])).processes] == [
         "payd",
         "w1",
         "w2",
     ]
-    assert [proc.name for proc in spec_for_settings(card, resolve_settings(card, "canonical", [])).proc] == [
+    assert [proc.name for proc in spec_for_settings(card, resolve_settings(card, "canonical", [])).processes] == [
         "fraud",
         "payd",
         "w1",
@@ -282,18 +284,18 @@ def test_only_processes_enabled_by_the_settings_are_included() -> None:
 def test_arguments_and_pauses_follow_settings_and_scale() -> None:
     card = parse_spec(TEXT, "f")
     toggles = resolve_settings(card, "broken", ["ttl_ms=500"])
-    given = arguments(card.proc[2], toggles, [{"id": "order-1"}], scale=2.0)
+    given = resolve_arguments(card.processes[2], toggles, [{"id": "order-1"}], scale=2.0)
     assert given["ttl_ms"] == 1_000.0
     assert given["poll_ms"] == 200.0
     assert given["orders"] == [{"id": "order-1"}]
     assert given["watchdog"] == "off"
-    assert duration_ms(card.fault[0].ms, toggles, scale=2.0) == 2_500.0
+    assert duration_ms(card.faults[0].ms, toggles, scale=2.0) == 2_500.0
 
 
 def test_baseline_has_no_faults_and_uses_baseline_arguments() -> None:
-    card = without_faults(load("bloom-skips-urls").card)
-    assert next(proc for proc in card.proc if proc.name == "filter").args["history"] == 0
-    assert without_faults(parse_spec(TEXT, "f")).fault == ()
+    card = without_faults(load_incident("bloom-skips-urls").spec)
+    assert next(proc for proc in card.processes if proc.name == "filter").args["history"] == 0
+    assert without_faults(parse_spec(TEXT, "f")).faults == ()
 
 
 MANY = """
@@ -317,9 +319,9 @@ name = "payd"
 
 def test_replicated_process_and_rolling_fault_are_expanded() -> None:
     card = parse_spec(TEXT.replace('[[proc]]\nname = "payd"', MANY.strip()), "f")
-    many = [proc for proc in card.proc if proc.name in ("n1", "n2", "n3")]
+    many = [proc for proc in card.processes if proc.name in ("n1", "n2", "n3")]
     assert [(proc.app, proc.args, proc.count) for proc in many] == [("kit.payd", {"check_ms": 300}, 0)] * 3
-    killed = [(fault.target, fault.nth, fault.on) for fault in card.fault if fault.do == "kill"]
+    killed = [(fault.target, fault.nth, fault.on) for fault in card.faults if fault.do == "kill"]
     assert killed == [(f"n{nth}", nth, "trace:worker.holds_all@w1") for nth in (1, 2, 3)]
 
 
@@ -361,7 +363,7 @@ def test_link_requires_both_ends_and_its_condition() -> None:
 
     def links(*settings: str) -> list[tuple[str, str]]:
         return [
-            (link.src, link.dst) for link in spec_for_settings(card, resolve_settings(card, "broken", settings)).link
+            (link.src, link.dst) for link in spec_for_settings(card, resolve_settings(card, "broken", settings)).links
         ]
 
     assert links() == [("w1", "payd")]
@@ -382,4 +384,4 @@ promoter relay requester reserver sagad scheduler seenset shop shopper site stoc
 @pytest.mark.parametrize("name", FIRST_KIT.split())
 def test_spec_of_the_first_release_resolves_its_modules(name: str) -> None:
     """Those specs name modules in the kit, most of which have moved to their incident's package."""
-    assert callable(importlib.import_module(f"scenarios.{Proc('p', f'kit.{name}').module}").main)
+    assert callable(importlib.import_module(f"scenarios.{ProcessSpec('p', f'kit.{name}').module}").main)

@@ -6,21 +6,21 @@ import pytest
 
 from scenarios.card.model import IncidentSpec
 from scenarios.card.questions import Answer, build_questions
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 
 
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)
 def test_each_question_has_one_right_answer_among_several(card: IncidentSpec) -> None:
     asked = build_questions(card)
-    for answers in (asked.causes, asked.remedies):
+    for answers in (asked.causes, asked.fixes):
         assert [one.right for one in answers].count(True) == 1
         assert len(answers) >= 3
         assert len({one.text for one in answers}) == len(answers)
 
 
 def test_no_answer_explains_why_it_is_wrong() -> None:
-    card = load("stale-lock-holder").card
-    wrong = next(diagnosis for diagnosis in card.drill.diagnosis if diagnosis.why_not)
+    card = load_incident("stale-lock-holder").spec
+    wrong = next(diagnosis for diagnosis in card.drill.diagnoses if diagnosis.why_not)
     assert wrong.why_not not in wrong.text
     assert Answer(wrong.text, right=False, why=wrong.why_not) in build_questions(card).causes
 

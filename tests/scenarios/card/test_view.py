@@ -9,7 +9,7 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec, parse_spec
-from scenarios.card.view import Column, evaluate_test, field, meets_conditions, read_measure, read_source
+from scenarios.card.view import Column, evaluate_test, field, meets_conditions, parse_show, parse_source
 from scenarios.catalog import load_specs
 
 ROOT = Path(scenarios.__file__).parent
@@ -131,12 +131,11 @@ def test_field_is_found_in_the_record_or_its_payload() -> None:
 
 
 def test_source_matches_only_its_files() -> None:
-    assert read_source("ledger/payd:charged").is_of("ledger/payd.jsonl")
-    assert not read_source("ledger/payd:charged").is_of("ledger/mail.jsonl")
-    assert read_source("trace:lock.acquired").is_of("trace/w2.jsonl")
+    assert parse_source("ledger/payd:charged").matches_file("ledger/payd.jsonl")
+    assert not parse_source("ledger/payd:charged").matches_file("ledger/mail.jsonl")
+    assert parse_source("trace:lock.acquired").matches_file("trace/w2.jsonl")
     assert [
-        read_measure(Column(title="", of="", show=show))
-        for show in ("count", "sum cents", "repeats job batch", "caller")
+        parse_show(Column(title="", of="", show=show)) for show in ("count", "sum cents", "repeats job batch", "caller")
     ] == [
         ("count", ""),
         ("sum", "cents"),

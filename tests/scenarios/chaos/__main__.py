@@ -32,7 +32,7 @@ async def main(runs: Path, seeds: range, slugs: list[str]) -> int:
         outcome = ended.outcome
         table[ended.blow.partition(" ")[0] or "too late", outcome.verdict if outcome else "none"] += 1
         said = (
-            f"{outcome.verdict} {outcome.violations.count} {outcome.why or _missing(outcome.coverage)}"
+            f"{outcome.verdict} {outcome.violations.count} {outcome.error or _missing(outcome.coverage)}"
             if outcome
             else "no verdict"
         )

@@ -23,9 +23,9 @@ import msgspec
 from cluster.core.errors import FaultlineError
 from cluster.net.framing import FrameSplitter
 from cluster.processes import launch
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, RecordLines, RunUpdate
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
@@ -75,17 +75,17 @@ class RunClient:
         except ConnectionError:
             return False
         news = [RUN_UPDATES.decode_body(body) for body in self._frames.feed(data)]
-        self.run = fold_all(self.run, filter(_concerns_processes, news))
+        self.run = apply_updates(self.run, filter(_concerns_processes, news))
         return bool(data)
 
     async def ask(self, text: str) -> bool:
         """Send an operator command and return whether it succeeded."""
         self._requests += 1
         self._writer.write(RUN_COMMANDS.encode(CommandRequest(self._requests, text)))
-        while self.run.answer is None or self.run.answer.request != self._requests:
+        while self.run.last_response is None or self.run.last_response.request != self._requests:
             if not await self.receive():
                 return False
-        return self.run.answer.ok
+        return self.run.last_response.ok
 
 
 def _concerns_processes(news: RunUpdate) -> bool:
@@ -119,7 +119,7 @@ async def run_case(case: Case, runs: Path, runner: str = "scenarios") -> ChaosRe
         (base / "home").mkdir()
         said, blow, victim, outcome = base / "said", "", "", None
         with said.open("wb") as told, _start_runner(runner, base, told) as process:
-            duration_s = load(case.slug).card.scenario.duration_s
+            duration_s = load_incident(case.slug).spec.scenario.duration_s
             try:
                 async with asyncio.timeout(ACCEPTED_WITHIN_S + TIMEOUT_FACTOR * duration_s):
                     accepted = await _request_run(process, case, runs)
@@ -200,7 +200,9 @@ def _is_time(case: Case, run: RunView) -> bool:
     if case.at < 0:
         return True
     return (
-        run.opened is not None and run.went_ns > 0 and run.now_ns >= run.went_ns + case.at * run.opened.duration_s * 1e9
+        run.description is not None
+        and run.workload_start_ns > 0
+        and run.now_ns >= run.workload_start_ns + case.at * run.description.duration_s * 1e9
     )
 
 

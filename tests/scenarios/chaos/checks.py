@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from scenarios.records import KILLED, Records
+from scenarios.records import SIGKILL_STATUS, Records
 from scenarios.records.outcome import Outcome
 from scenarios.verdict.verdicts import raw_line, verify
 from tests.scenarios.chaos.case_runner import ChaosResult
@@ -40,19 +40,19 @@ def _check_exit(ended: ChaosResult) -> Iterator[str]:
 def _check_verdict(ended: ChaosResult, outcome: Outcome) -> Iterator[str]:
     run_dir = Path(outcome.run_dir)
     yield from _check_evidence(outcome, run_dir)
-    if _INTERNAL_ERROR.search(outcome.why):
-        yield f"the reason is an internal error: {outcome.why}"
+    if _INTERNAL_ERROR.search(outcome.error):
+        yield f"the reason is an internal error: {outcome.error}"
     again = verify(run_dir)
-    if (again.verdict, again.violations, again.coverage, again.why) != (
+    if (again.verdict, again.violations, again.coverage, again.error) != (
         outcome.verdict,
         outcome.violations,
         outcome.coverage,
-        outcome.why,
+        outcome.error,
     ):
-        yield f"the verdict is {outcome.verdict} ({outcome.why}), but the files give {again.verdict} ({again.why})"
-    named = outcome.verdict == "ERROR" and f"{ended.victim} was killed by SIGKILL" in outcome.why
+        yield f"the verdict is {outcome.verdict} ({outcome.error}), but the files give {again.verdict} ({again.error})"
+    named = outcome.verdict == "ERROR" and f"{ended.victim} was killed by SIGKILL" in outcome.error
     if ended.case.kind == "SIGKILL" and ended.victim and not named and _was_killed_mid_run(run_dir, ended.victim):
-        yield f"{ended.victim} was killed, and the verdict is {outcome.verdict} ({outcome.why})"
+        yield f"{ended.victim} was killed, and the verdict is {outcome.verdict} ({outcome.error})"
     if ended.victim and _has_unlogged_pause(run_dir, ended.victim):
         yield f"{ended.victim} was stopped, but the fault log has no such pause"
 
@@ -64,7 +64,7 @@ def _check_evidence(outcome: Outcome, run_dir: Path) -> Iterator[str]:
             yield f"PASS with unmet coverage {outcome.coverage}"
         case "VACUOUS" if outcome.coverage and all(outcome.coverage.values()):
             yield "VACUOUS with full coverage"
-        case "ERROR" if not outcome.why:
+        case "ERROR" if not outcome.error:
             yield "ERROR without a reason"
         case "FAIL":
             shown = [line for evidence in outcome.violations.evidence for line in evidence.records]
@@ -78,9 +78,9 @@ def _check_evidence(outcome: Outcome, run_dir: Path) -> Iterator[str]:
 def _was_killed_mid_run(run_dir: Path, victim: str) -> bool:
     """Check whether the victim was killed mid-run. If all clients finished, the run may have ended without noticing."""
     records = Records(run_dir)
-    ends = [line for line in records.supervisor() if (line["process"], line["event"]) == (victim, "exited")]
-    return not records.all_done() and any(
-        line["status"] == KILLED and line["mono_ns"] < records.ended_ns() for line in ends
+    ends = [line for line in records.supervisor_log() if (line["process"], line["event"]) == (victim, "exited")]
+    return not records.all_clients_finished() and any(
+        line["status"] == SIGKILL_STATUS and line["mono_ns"] < records.ended_ns() for line in ends
     )
 
 
@@ -88,5 +88,5 @@ def _has_unlogged_pause(run_dir: Path, victim: str) -> bool:
     """Check whether the supervisor saw more pauses of the victim than the fault log has, scheduled ones included."""
     records = Records(run_dir)
     stops = [pause for pause in records.pauses(victim) if pause.from_ns < records.ended_ns()]
-    pauses = [line for line in records.faults() if (line["do"], line["phase"]) == ("pause", "landed")]
+    pauses = [line for line in records.fault_log() if (line["do"], line["phase"]) == ("pause", "landed")]
     return len(stops) > sum(victim in (line.get("who") or [line["target"]]) for line in pauses)

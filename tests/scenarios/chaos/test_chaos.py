@@ -38,12 +38,12 @@ async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path)
     ended = await run_case(KILLED, tmp_path)
     assert find_problems(ended) == []
     assert ended.outcome is not None
-    assert (ended.victim, ended.outcome.why) == (
+    assert (ended.victim, ended.outcome.error) == (
         "fraud",
         "fraud was killed by SIGKILL, which was not an injected fault",
     )
     # The same run with a false verdict.
-    hidden = replace(ended, outcome=replace(ended.outcome, verdict="PASS", why=""))
+    hidden = replace(ended, outcome=replace(ended.outcome, verdict="PASS", error=""))
     assert [line.partition(",")[0] for line in find_problems(hidden)] == [
         "PASS with unmet coverage {}",
         "the verdict is PASS ()",

@@ -22,10 +22,10 @@ class ProcessStub(FakeProcess):
         super().__init__(root, {"nodes": NODES, **args}, tasks, {**FIXED, "sli": "on"})
         self.name, self.ledger_path = name, root / "ledger" / f"{name}.jsonl"
 
-    async def go(self) -> None:
+    async def wait_for_start(self) -> None:
         await asyncio.sleep(0)
 
-    async def for_ever(self) -> None:
+    async def serve_forever(self) -> None:
         await asyncio.get_running_loop().create_future()
 
 

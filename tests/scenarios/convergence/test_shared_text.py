@@ -14,7 +14,7 @@ import pytest
 from scenarios.convergence.ot_divergence import docserver, editor
 from scenarios.convergence.ot_divergence.operation_log import Submission
 from scenarios.convergence.ot_divergence.play import workload
-from scenarios.kit.calls import Caller
+from scenarios.kit.calls import RpcClient
 from scenarios.kit.history import History
 from scenarios.kit.process import Process
 from tests.scenarios.fake_process import FakeProcess, Over
@@ -44,12 +44,12 @@ class ProcessStub(FakeProcess):
             and event == "text.shown"
             and any(name == "text.heard" and values["pending"] for name, values in self.traced)
         ):
-            self.toggles["client_buffer"] = "on"  # shared by all editors
+            self.settings["client_buffer"] = "on"  # shared by all editors
 
-    async def go(self) -> None:
+    async def wait_for_start(self) -> None:
         pass
 
-    async def for_ever(self) -> None:
+    async def serve_forever(self) -> None:
         pass
 
 
@@ -112,7 +112,7 @@ async def test_restarted_editor_types_only_the_missing_words(tmp_path: Path) -> 
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks, asyncio.timeout(30):
             await docserver.main(cast(Process, ProcessStub(tmp_path, "docs", tasks, toggles)))
-            docs = Caller(str(tmp_path / "docs.sock"))
+            docs = RpcClient(str(tmp_path / "docs.sock"))
             first = Submission("alice", 1, 0, ("LOG OF ",), 2)  # sent before the restart
             await docs.call_until_answered("submit", submission=msgspec.to_builtins(first))
             async with asyncio.TaskGroup() as editors:

@@ -16,28 +16,28 @@ from scenarios.convergence.pn_counter_oversell import shop, warehouse
 from scenarios.convergence.pn_counter_oversell.raft_inventory import RaftInventory
 from scenarios.convergence.pn_counter_oversell.redis_inventory import RedisInventory
 from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
-from scenarios.kit.calls import OK, Caller
+from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
 from scenarios.records import Records
 from tests.scenarios.fake_process import FakeProcess, Over
 from tests.scenarios.memory_kv import MemoryKv
 
 SETTINGS = {"local_check": "on", "rights_transfer": "on", "tells": "state", "saves": "each_sale", "reclaim": "never"}
-Scenario = Callable[[dict[str, Caller]], Awaitable[None]]
+Scenario = Callable[[dict[str, RpcClient]], Awaitable[None]]
 
 
 class ShopProcess(FakeProcess):
     def __init__(self, name: str, *args: Any) -> None:
         super().__init__(*args)
         self.name = name
-        self.ledger_path = self.work / "ledger" / f"{name}.jsonl"
+        self.ledger_path = self.work_dir / "ledger" / f"{name}.jsonl"
         self.is_partitioned = False
 
-    async def for_ever(self) -> None:
+    async def serve_forever(self) -> None:
         """Keep serving while the process's tasks run."""
 
-    def socket_of(self, process: str) -> str:
-        return super().socket_of(
+    def socket_path(self, process: str) -> str:
+        return super().socket_path(
             "nobody" if self.is_partitioned and process in SHOPS and process != self.name else process
         )
 
@@ -56,22 +56,22 @@ async def run_shops(
                 process = ShopProcess(name, root, args, tasks, toggles)
                 process.is_partitioned = partitioned
                 await shop.main(cast(Process, process))
-            await scenario({name: Caller(warehouse_process.socket_of(name)) for name in SHOPS})
+            await scenario({name: RpcClient(warehouse_process.socket_path(name)) for name in SHOPS})
             raise Over
 
 
-async def place_orders(caller: Caller, name: str, customers: int) -> int:
+async def place_orders(caller: RpcClient, name: str, customers: int) -> int:
     """Place orders and return how many are confirmed."""
     responses = [await caller.call("buy", order=f"{name}-{number}") for number in range(customers)]
     assert {response.status for response in responses} <= {OK, SOLD_OUT}
     return sum(response.status == OK for response in responses)
 
 
-async def stock(callers: dict[str, Caller]) -> list[int]:
+async def stock(callers: dict[str, RpcClient]) -> list[int]:
     return [(await caller.call("look")).body["stock"] for caller in callers.values()]
 
 
-async def sync_shops(callers: dict[str, Caller]) -> None:
+async def sync_shops(callers: dict[str, RpcClient]) -> None:
     """Sync the shops in both directions."""
     first = await callers["europe"].call("merge", state={})
     response = await callers["america"].call("merge", state=first.body["state"])
@@ -79,7 +79,7 @@ async def sync_shops(callers: dict[str, Caller]) -> None:
 
 
 async def test_each_shop_sells_by_its_local_replica(tmp_path: Path) -> None:
-    async def scenario(callers: dict[str, Caller]) -> None:
+    async def scenario(callers: dict[str, RpcClient]) -> None:
         assert [await place_orders(callers[name], name, 25 - 10 * i) for i, name in enumerate(SHOPS)] == [20, 15]
         assert await stock(callers) == [0, 5]
         for _ in range(3):  # repeated syncs change nothing
@@ -90,7 +90,7 @@ async def test_each_shop_sells_by_its_local_replica(tmp_path: Path) -> None:
 
 
 async def test_shop_sells_its_own_and_transferred_rights(tmp_path: Path) -> None:
-    async def scenario(callers: dict[str, Caller]) -> None:
+    async def scenario(callers: dict[str, RpcClient]) -> None:
         assert await place_orders(callers["europe"], "europe", 25) == 20
         assert await place_orders(callers["america"], "america", 5) == 0
         await sync_shops(callers)
@@ -100,7 +100,7 @@ async def test_shop_sells_its_own_and_transferred_rights(tmp_path: Path) -> None
 
 
 async def test_without_rights_transfer_units_stay_unsold(tmp_path: Path) -> None:
-    async def scenario(callers: dict[str, Caller]) -> None:
+    async def scenario(callers: dict[str, RpcClient]) -> None:
         assert [await place_orders(callers[name], name, 25 - 20 * i) for i, name in enumerate(SHOPS)] == [10, 5]
         await sync_shops(callers)
         assert await stock(callers) == [5, 5]
@@ -109,10 +109,10 @@ async def test_without_rights_transfer_units_stay_unsold(tmp_path: Path) -> None
 
 
 async def test_restarted_shop_keeps_its_remaining_units(tmp_path: Path) -> None:
-    async def first(callers: dict[str, Caller]) -> None:
+    async def first(callers: dict[str, RpcClient]) -> None:
         assert await place_orders(callers["europe"], "europe", 8) == 8
 
-    async def second(callers: dict[str, Caller]) -> None:
+    async def second(callers: dict[str, RpcClient]) -> None:
         assert await place_orders(callers["europe"], "europe", 12) == 10  # eight of these orders are already confirmed
 
     await run_shops(tmp_path / "one", "bounded", first, rights_transfer="off")
@@ -122,7 +122,7 @@ async def test_restarted_shop_keeps_its_remaining_units(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("reclaim", "sold"), [("never", [10, 10]), ("when_silent", [20, 15])])
 async def test_reclaiming_an_unreachable_shops_rights_oversells(tmp_path: Path, reclaim: str, sold: list[int]) -> None:
-    async def scenario(callers: dict[str, Caller]) -> None:
+    async def scenario(callers: dict[str, RpcClient]) -> None:
         assert [await place_orders(callers[name], name, 20 - 5 * i) for i, name in enumerate(SHOPS)] == sold
         await sync_shops(callers)
         assert await stock(callers) == [20 - sum(sold)] * 2
@@ -131,7 +131,7 @@ async def test_reclaiming_an_unreachable_shops_rights_oversells(tmp_path: Path, 
 
 
 async def test_unpersisted_sales_are_repeated_after_a_crash(tmp_path: Path) -> None:
-    async def scenario(callers: dict[str, Caller]) -> None:
+    async def scenario(callers: dict[str, RpcClient]) -> None:
         sales.append(await place_orders(callers["europe"], f"life-{len(sales)}", 12))
 
     sales = list[int]()
@@ -141,7 +141,7 @@ async def test_unpersisted_sales_are_repeated_after_a_crash(tmp_path: Path) -> N
 
 
 async def test_retransmitted_increments_are_counted_twice(tmp_path: Path) -> None:
-    async def scenario(callers: dict[str, Caller]) -> None:
+    async def scenario(callers: dict[str, RpcClient]) -> None:
         for _ in range(2):
             await callers["america"].call("add_up", shop="europe", sold=3)
         assert await stock(callers) == [20, 14]
@@ -150,8 +150,8 @@ async def test_retransmitted_increments_are_counted_twice(tmp_path: Path) -> Non
 
 
 async def test_warehouse_packs_each_order_once_and_records_shortages(tmp_path: Path) -> None:
-    async def scenario(_callers: dict[str, Caller]) -> None:
-        warehouse_client = Caller(str(tmp_path / "warehouse.sock"))
+    async def scenario(_callers: dict[str, RpcClient]) -> None:
+        warehouse_client = RpcClient(str(tmp_path / "warehouse.sock"))
         for number in (*range(22), 3, 21):
             await warehouse_client.call("pack", order=f"order-{number}", shop="europe")
 

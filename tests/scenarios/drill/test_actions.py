@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.actions import DrillAction, parse_action, parse_drill_script
 from scenarios.drill.plan import Choice
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 ANSWERS = (
     Choice("paused", "a holder paused for too long"),
     Choice("retry", "the client retried"),

@@ -10,7 +10,7 @@ from typing import Any, cast
 
 import pytest
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills, serve_drill
 from scenarios.drill.debrief import build_timeline
 from scenarios.drill.factory import plan_drill
@@ -18,7 +18,7 @@ from scenarios.drill.scoring import DrillLog
 from scenarios.watch.messages import CommandResponse
 from tests.scenarios.drill.fakes import FakeSession
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)
 THIS = RunningDrill(os.getpid(), PLAN.seed)
 
@@ -64,10 +64,11 @@ async def test_only_the_instructor_sees_the_root_cause(shift: FakeSession) -> No
                 "instructor": "\n".join(await heard(instructor, until="HINT")),
                 "observer": "\n".join(await heard(observer, until="HINT")),
             }
-    assert PLAN.right in told["instructor"]
+    assert PLAN.root_cause in told["instructor"]
     assert CARD.scenario.title in told["instructor"]
     assert not any(
-        secret in told["observer"] for secret in (PLAN.right, CARD.slug, CARD.scenario.title, CARD.drill.telltale)
+        secret in told["observer"]
+        for secret in (PLAN.root_cause, CARD.slug, CARD.scenario.title, CARD.drill.key_evidence)
     )
 
 

@@ -18,22 +18,22 @@ from tests.scenarios.real_runs import RealRuns
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
-COMPARING = [card for card in load_specs() if any(alert.against for alert in card.drill.alert)]
+COMPARING = [card for card in load_specs() if any(alert.against for alert in card.drill.alert_rules)]
 # The baselines of these incidents have no faults, and also no rollout or burst.
-DOING_LESS = [card for card in load_specs() if card.fault and any(proc.calm for proc in card.proc)]
+DOING_LESS = [card for card in load_specs() if card.faults and any(proc.baseline_args for proc in card.processes)]
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in (*COMPARING, *DOING_LESS)])
 def test_only_an_affected_batch_pages(card: IncidentSpec, seed: int, real_runs: RealRuns) -> None:
     seeds = [batch.seed for batch in plan_drill(card, seed, 2).batches]
-    before = "canonical" if card.drill.before == "cured" else "broken"
+    before = "canonical" if card.drill.baseline_variant == "cured" else "broken"
 
     def records(batch: int, variant: str, without: tuple[str, ...] = ()) -> Records:
         return Records(Path(real_runs.outcome(card.slug, variant, without=without, seed=seeds[batch]).run_dir))
 
     first = records(0, before, baseline_omissions(card))
-    plain = [replace(alert, against="") for alert in card.drill.alert]
+    plain = [replace(alert, against="") for alert in card.drill.alert_rules]
     usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in replay_alerts(plain, first)}
     batches = {
         "quiet": records(1, before, baseline_omissions(card)),
@@ -41,10 +41,10 @@ def test_only_an_affected_batch_pages(card: IncidentSpec, seed: int, real_runs: 
         "cured": records(3, "canonical"),
     }
     fired = {
-        name: [watch.alert.name for watch in replay_alerts(card.drill.alert, of, usual) if watch.fired]
+        name: [watch.alert.name for watch in replay_alerts(card.drill.alert_rules, of, usual) if watch.fired]
         for name, of in batches.items()
     }
-    assert fired == {"quiet": [], "struck": [alert.name for alert in card.drill.alert], "cured": []}
+    assert fired == {"quiet": [], "struck": [alert.name for alert in card.drill.alert_rules], "cured": []}
 
 
 @pytest.mark.parametrize("card", COMPARING, ids=[card.slug for card in COMPARING])
@@ -56,7 +56,7 @@ def test_drill_pages_the_trainee(card: IncidentSpec, tmp_path: Path, monkeypatch
     struck_s = [batch["began_s"] for batch in drill["log"]["batches"] if batch["struck"]]
     # An affected batch that ran on an overloaded host is rerun, and pages again.
     assert [alert["name"] for alert in drill["log"]["alerts"]] == len(struck_s) * [
-        alert.name for alert in card.drill.alert
+        alert.name for alert in card.drill.alert_rules
     ]
     assert struck_s
     assert drill["log"]["alerts"][0]["at_s"] > struck_s[0]

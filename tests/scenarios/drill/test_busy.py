@@ -7,12 +7,12 @@ from itertools import count
 
 import pytest
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill import session
 from scenarios.drill.factory import plan_drill
 from tests.scenarios.drill.fakes import LoadSampledSession
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 
 
 @pytest.mark.parametrize(

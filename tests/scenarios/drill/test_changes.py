@@ -13,6 +13,8 @@ def test_release_is_listed_once_its_batch_is_running() -> None:
     played = log("..✖", (10, "set", "fencing=on"), (12, "restart", "payd"))
     batches = [replace(batch, settings={"ttl_ms": "1000", "fencing": "off"}) for batch in played.batches]
     at_work = (60.0, {"ttl_ms": "2000", "fencing": "on"})
-    found = [(change.at_s, change.author_label, change.text) for change in list_changes(batches, played.deeds, at_work)]
+    found = [
+        (change.at_s, change.author_label, change.text) for change in list_changes(batches, played.actions, at_work)
+    ]
     assert found == [(52, "you", "fencing=on ()"), (54, "you", "restarted payd"), (60.0, "release", "ttl_ms=2000")]
-    assert len(list_changes(batches, played.deeds)) == 2
+    assert len(list_changes(batches, played.actions)) == 2

@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill import history
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.checkpoints import checkpointing, claim_checkpoint
@@ -22,7 +22,7 @@ from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tui.cli import drill_join
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)
 QUIET = sum(not batch.affected for batch in PLAN.batches)
 
@@ -89,7 +89,7 @@ def test_resolve_is_remembered_after_resuming(tmp_path: Path) -> None:
     before = claim_checkpoint(tmp_path, 7)
     assert before is not None
     for at_s, said in ((0.0, False), (100.0, True)):
-        log = replace(before.log, deeds=(*before.log.deeds, ActionRecord(at_s, DrillAction("over"))))
+        log = replace(before.log, actions=(*before.log.actions, ActionRecord(at_s, DrillAction("over"))))
         shift = interactive_session()
         shift.resume(ClaimedCheckpoint(before.file, log, before.resume_state, before.blind))
         assert shift.resolve_requested is said

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import VERBS, command_name, parse_action
 from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.plan import plan_incident_drill
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
 FILES = ("ledger/payd", "history/w1", "history/w2")
 
@@ -39,7 +39,7 @@ def test_every_action_is_offered_and_explained() -> None:
 
 
 def test_preview_shows_the_parsed_command_or_the_error() -> None:
-    assert explain_line("diagnose holder paused", CARD, PLAN) == (f"diagnose {PLAN.right}",)
+    assert explain_line("diagnose holder paused", CARD, PLAN) == (f"diagnose {PLAN.root_cause}",)
     assert "off, on" in explain_line("set fencing maybe", CARD, PLAN)[1]
     assert explain_line("xyz", CARD, PLAN)[0].split(" · ") == [*complete_line("", CARD, PLAN, (), ())]
     assert (
@@ -50,4 +50,4 @@ def test_preview_shows_the_parsed_command_or_the_error() -> None:
 
 
 def test_free_text_is_kept_unchanged() -> None:
-    assert parse_action('note "w1 slept,  w2 took over"', CARD, PLAN.choices).what == "w1 slept, w2 took over"
+    assert parse_action('note "w1 slept,  w2 took over"', CARD, PLAN.choices).argument == "w1 slept, w2 took over"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.debrief import (
     ObservedEffect,
     build_timeline,
@@ -19,7 +19,7 @@ from scenarios.drill.plan import Release
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 
 
 def test_timeline_lists_pages_batches_and_actions_in_order() -> None:
@@ -57,7 +57,7 @@ def test_post_mortem_has_the_metrics_and_leaves_the_analysis_blank() -> None:
     played = log("..✖✖✓✓", *CURE)
     text = render_postmortem(SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD)
     assert "20 violations in 2 batches" in text
-    assert f"- [x] `fencing=on`: {next(one.help for one in CARD.toggle if one.name == 'fencing')}" in text
+    assert f"- [x] `fencing=on`: {next(one.help for one in CARD.settings if one.name == 'fencing')}" in text
     assert "remediation is outstanding" in text
     assert text.count("TODO") == 3
     assert "Incorrect diagnosis" not in text
@@ -72,7 +72,7 @@ def test_impact_includes_only_scored_batches() -> None:
 
 
 def test_a_wrong_answer_is_explained() -> None:
-    retry = next(one for one in CARD.drill.diagnosis if one.id == "client_retry")
+    retry = next(one for one in CARD.drill.diagnoses if one.id == "client_retry")
     assert explain_wrong_diagnosis(CARD, retry.id) == retry.why_not != ""
     assert explain_wrong_diagnosis(CARD, "") == ""
     wrong = log("..✖✖✓✓", (3, "diagnose", retry.text))
@@ -113,9 +113,9 @@ def test_throughput_is_shown_when_violations_do_not_reflect_it(
 def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
     """Batches begin every 20 s. A repair that starts at 55 s is finished at 65 s."""
     played = log("..✖✖✓✓", (13, "set", "repair=yes"))
-    crew = replace(played.deeds[0], delayed_until_s=65.0)
+    crew = replace(played.actions[0], delayed_until_s=65.0)
     assert [one.after for one in measure_effects(played)] == [10]
-    assert [one.after for one in measure_effects(replace(played, deeds=(crew,)))] == [0]
+    assert [one.after for one in measure_effects(replace(played, actions=(crew,)))] == [0]
 
 
 def test_post_mortem_begins_with_the_trainees_summary() -> None:

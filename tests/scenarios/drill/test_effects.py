@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import NewerFormat, UsageError
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.effects import (
     FORMAT,
     Effects,
@@ -46,7 +46,7 @@ def test_effect_of_a_setting_is_derived_from_its_metrics(violations: int, served
 
 def test_throughput_is_shown_with_the_violations() -> None:
     """A protocol can cause no violations and still serve only some requests."""
-    in_doubt = replace(FOUND, untouched=Measurement((), "FAIL", 7, 0.41))
+    in_doubt = replace(FOUND, unmitigated=Measurement((), "FAIL", 7, 0.41))
     told = {
         served: in_doubt.describe_served(Measurement(("c=1",), "PASS", 0, served)) for served in (0.97, 0.71, 0.42, 0.0)
     }
@@ -71,7 +71,7 @@ def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
         Measurement(("e=1",), "FAIL", 10, 0.9),
         Measurement(("f=1",), "PASS", 0, 1.0),
     )
-    assert replace(FOUND, alone=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).neutral_settings == ("c=1",)
+    assert replace(FOUND, single_settings=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).neutral_settings == ("c=1",)
 
 
 @pytest.mark.parametrize(
@@ -79,46 +79,46 @@ def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
     [(15, Rating.NONE), (12, Rating.NONE), (18, Rating.WORSENS), (9, Rating.NONE), (8, Rating.MITIGATES)],
 )
 def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: Rating) -> None:
-    varying = replace(FOUND, untouched=Measurement((), "FAIL", 11, 1.0), again=(14, 15, 12))
+    varying = replace(FOUND, unmitigated=Measurement((), "FAIL", 11, 1.0), repeat_violations=(14, 15, 12))
     one = Measurement(("c=1",), "FAIL", violations, 1.0)
     assert varying.classify(one) == does
-    assert replace(varying, alone=(one,)).neutral_settings == (("c=1",) if 11 <= violations <= 15 else ())
+    assert replace(varying, single_settings=(one,)).neutral_settings == (("c=1",) if 11 <= violations <= 15 else ())
 
 
 def test_local_measurements_override_the_shipped_ones(tmp_path: Path) -> None:
     slug = "stale-lock-holder"
     there = load_effects(tmp_path, slug)
     assert there is not None
-    assert not there.here
-    save(tmp_path, replace(there, seed=8, here=True))
+    assert not there.measured_locally
+    save(tmp_path, replace(there, seed=8, measured_locally=True))
     here = load_effects(tmp_path, slug)
     assert here is not None
-    assert (here.seed, here.here) == (8, True)
+    assert (here.seed, here.measured_locally) == (8, True)
 
 
 @pytest.mark.parametrize("found", SHIPPED_WITH, ids=[found.slug for found in SHIPPED_WITH])
 def test_shipped_effects_match_the_spec(found: Effects) -> None:
     """After renaming or removing a setting, run `faultline matrix SLUG --seed 7 --save` again."""
-    card = load(found.slug).card
-    levers = {toggle.name: toggle for toggle in card.toggle if not toggle.staged}
-    for one in found.alone:
+    card = load_incident(found.slug).spec
+    levers = {toggle.name: toggle for toggle in card.settings if not toggle.configures_failure}
+    for one in found.single_settings:
         name, _, value = one.settings[0].partition("=")
         assert value in levers[name].values
-    assert (found.untouched.verdict, bool(found.cure)) == ("FAIL", True)
-    assert {*found.cure} <= {*fixed_settings(card)}
+    assert (found.unmitigated.verdict, bool(found.minimal_fix)) == ("FAIL", True)
+    assert {*found.minimal_fix} <= {*fixed_settings(card)}
     assert {*found.harmless} <= {*found.neutral_settings}
 
 
 def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:
     """A total that is never published cannot be wrong, but that is not a fix."""
-    card = load("hll-bad-merge").card
+    card = load_incident("hll-bad-merge").spec
     found = []
     for kind, users in (("published", 58_900), ("refused", 0)):
         root = run_dir(
             tmp_path / kind, card.slug, "broken", {}, [], ledger_merger=[{"kind": kind, "users": users, "mono_ns": 5}]
         )
         found.append(
-            evaluate_metric(card.drill.served.measure, Records(root)) / card.drill.served.cured
+            evaluate_metric(card.drill.served.expression, Records(root)) / card.drill.served.fixed
             if card.drill.served
             else None
         )
@@ -133,7 +133,7 @@ def test_minimal_fix_omits_unneeded_settings() -> None:
 
 
 def test_only_settings_available_on_call_are_considered() -> None:
-    card = load("retry-double-charge").card
+    card = load_incident("retry-double-charge").spec
     assert {one.partition("=")[0] for one in fixed_settings(card)} == {
         "client_key",
         "server_idem",

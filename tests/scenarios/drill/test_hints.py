@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.factory import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 
 
 def test_each_hint_is_given_once_in_order() -> None:

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.history import DAY_S, FORMAT, SavedDrill, due_s, load_all, next_due_incident, read, save
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
@@ -19,7 +19,7 @@ CARDS = load_specs()
 def drill(day: float, slug: str = "stale-lock-holder", *, well: bool = True) -> SavedDrill:
     played = log("..✖✖✓✓", *CURE) if well else log("..✖✖✖✖")
     played = msgspec.structs.replace(played, plan=msgspec.structs.replace(played.plan, slug=slug))
-    return SavedDrill(FORMAT, day * DAY_S, True, played, score_drill(played, load(slug).card.drill))
+    return SavedDrill(FORMAT, day * DAY_S, True, played, score_drill(played, load_incident(slug).spec.drill))
 
 
 def test_saved_drill_round_trips(tmp_path: Path) -> None:
@@ -74,5 +74,5 @@ def test_due_incident_comes_first_and_then_another_family() -> None:
     assert next_due_incident(CARDS, drills, now_s, 5).slug == "stale-config-read"
     new = {next_due_incident(CARDS, drills[1:], now_s, draw).scenario.family for draw in range(30)}
     assert len(new) > 3
-    assert load("stale-lock-holder").card.scenario.family not in new
+    assert load_incident("stale-lock-holder").spec.scenario.family not in new
     assert len({next_due_incident(CARDS, [], now_s, draw).slug for draw in range(60)}) > 20

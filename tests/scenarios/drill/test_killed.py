@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.history import load_all
@@ -26,7 +26,7 @@ from tui.modes.drill.view import DrillView
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 
 
 def below(pid: int) -> list[int]:
@@ -75,7 +75,7 @@ def test_killed_ui_process_leaves_finished_batches_and_no_processes(
 async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, 7, 1.0, {}, tmp_path / "runs", None, None, blind=True))
     changed = asyncio.Event()
-    drill.changed = lambda view: changed.set()
+    drill.on_change = lambda view: changed.set()
 
     async def until(seen: Callable[[DrillView], object]) -> None:
         while not seen(drill.view):
@@ -83,7 +83,7 @@ async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -
             await changed.wait()
 
     async with asyncio.TaskGroup() as tasks:
-        tasks.create_task(drill.play())
+        tasks.create_task(drill.run())
         await until(lambda view: view.batches and view.batches[-1].observation.processes)
         runner = parent_of(parent_of(drill.view.batches[-1].observation.processes[0].pid))
         with closing(ProcessWatcher([runner, *below(runner)])) as family:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, plan_incident_drill
 from tests.marks import exhaustive_except
@@ -16,7 +16,7 @@ SLUGS = [card.slug for card in CARDS]
 
 
 def plan(slug: str = "stale-lock-holder", seed: int = 7, level: int = 2, batches: int = 0) -> Plan:
-    return plan_incident_drill(load(slug).card, CARDS, seed, level, batches)
+    return plan_incident_drill(load_incident(slug).spec, CARDS, seed, level, batches)
 
 
 def test_plan_is_determined_by_the_seed() -> None:
@@ -42,8 +42,8 @@ def test_answers_are_distinct_and_one_is_right(slug: str) -> None:
     for level, rules in LEVELS.items():
         found = plan(slug, level=level)
         assert len({*found.choice_texts}) == len(found.choice_texts) == rules.choice_count
-        assert {found.right, FALSE_ALARM_TEXT} < {*found.choice_texts}
-    right = plan(slug).right
+        assert {found.root_cause, FALSE_ALARM_TEXT} < {*found.choice_texts}
+    right = plan(slug).root_cause
     positions = {plan(slug, seed=seed).choice_texts.index(right) for seed in range(30)}
     assert len(positions) > 3, "the position of the right answer is predictable"
 
@@ -51,8 +51,10 @@ def test_answers_are_distinct_and_one_is_right(slug: str) -> None:
 @pytest.mark.parametrize("slug", ["stale-lock-holder", "saga-no-compensation"])
 @pytest.mark.parametrize("level", LEVELS)
 def test_releases_before_the_page_change_harmless_settings(slug: str, level: int) -> None:
-    card = load(slug).card
-    harmless = [f"{toggle.name}={value}" for toggle in card.toggle for value in toggle.values if value != toggle.broken]
+    card = load_incident(slug).spec
+    harmless = [
+        f"{toggle.name}={value}" for toggle in card.settings for value in toggle.values if value != toggle.broken
+    ]
     for seed in range(20):
         found = plan_incident_drill(card, CARDS, seed, level, harmless=harmless)
         assert plan_incident_drill(card, CARDS, seed, level, harmless=[*reversed(harmless)]) == found
@@ -63,13 +65,13 @@ def test_releases_before_the_page_change_harmless_settings(slug: str, level: int
             == len(found.releases)
             == LEVELS[level].max_releases
         )
-        first = quiet + 1 if card.drill.before == "cured" else 2
+        first = quiet + 1 if card.drill.baseline_variant == "cured" else 2
         assert all(first <= release.batch <= quiet + 1 for release in found.releases)
         assert plan_incident_drill(card, CARDS, seed, level).choice_texts == found.choice_texts
 
 
 def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None:
-    card = load("stale-lock-holder").card
+    card = load_incident("stale-lock-holder").spec
     plan = replace(plan_incident_drill(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
     shift = FakeSession(card, plan)
     found = []

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.completion import USAGES
 from scenarios.drill.observations import BatchObservation, Change
 from scenarios.drill.observer import observe_run
@@ -19,7 +19,7 @@ from scenarios.drill.queries import run_query
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import run_dir
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
 S = 1_000_000_000
 
@@ -117,7 +117,7 @@ def test_answers_and_settings_are_listed_and_actions_are_not_handled() -> None:
     assert [line.split(maxsplit=1) for line in look("answers", None)] == [
         [letter, answer] for letter, answer in zip("ABCDEFGH", PLAN.choice_texts, strict=True)
     ]
-    assert len(look("settings", None)) == len(CARD.toggle)
+    assert len(look("settings", None)) == len(CARD.settings)
     assert run_query("take", CARD, PLAN, {}, None) is None
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.console import COMPARISON_NOTICE
 from scenarios.drill.factory import plan_drill
@@ -14,7 +14,7 @@ from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.test_scoring import log
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = replace(plan_drill(CARD, 7, 2), releases=())
 UNTOUCHED = CARD.variant_settings("broken")
 
@@ -38,7 +38,7 @@ def paged(verdicts: str) -> FakeSession:
 def test_outcome_of_resolve(verdicts: str, counts: bool, told: str) -> None:
     shift = paged(verdicts)
     shift.perform(DrillAction("over"))
-    assert (shift.resolve_requested, shift.actions[-1].effect) == (counts, told)
+    assert (shift.resolve_requested, shift.actions[-1].result) == (counts, told)
 
 
 def test_pending_extra_batch_is_announced() -> None:
@@ -52,7 +52,7 @@ def test_pending_extra_batch_is_announced() -> None:
         if changed:
             shift.batches[2] = replace(shift.batches[2], settings=UNTOUCHED | {"fencing": "on"})
         shift.perform(DrillAction("over"))
-        assert (shift.needs_comparison, shift.actions[-1].effect) == (changed, told)
+        assert (shift.needs_comparison, shift.actions[-1].result) == (changed, told)
 
 
 @pytest.mark.parametrize(("declared", "played"), [(False, 2), (True, 1)])

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import history, plan
 from scenarios.drill.actions import InvalidAction, parse_action, parse_drill_script
 from scenarios.drill.debrief import explain_wrong_diagnosis
@@ -77,7 +77,7 @@ def test_released_script_selects_the_same_answer_after_rewording(released, monke
 
 
 def test_script_prefers_former_wording_and_console_prefers_current_text():
-    card = load(SLUG).card
+    card = load_incident(SLUG).spec
     choices = (Choice("pause", "process pause", ("a slow holder",)), Choice("disk", "slow disk", ("a full disk",)))
     assert parse_drill_script("diagnose slow", "script", card, choices)[0].root_cause_id == "pause"
     assert parse_action("diagnose slow", card, choices).root_cause_id == "disk"
@@ -88,14 +88,14 @@ def test_script_prefers_former_wording_and_console_prefers_current_text():
 def test_ambiguous_words_at_the_console_are_not_resolved_by_a_former_wording():
     choices = (Choice("link", "slow link", ("slow",)), Choice("disk", "slow disk"))
     with pytest.raises(InvalidAction):
-        parse_action("diagnose slow", load(SLUG).card, choices)
+        parse_action("diagnose slow", load_incident(SLUG).spec, choices)
 
 
 @pytest.mark.parametrize("path", SAVED, ids=lambda path: f"{path.parent.name}/{path.name}")
 def test_released_drill_keeps_its_score_after_rewording(path, tmp_path):
     saved = history.read(path)
     spec = reworded_card(saved.log.plan.slug).drill
-    assert saved.score.right
+    assert saved.score.is_diagnosis_correct
     assert score_drill(saved.log, spec) == saved.score
     reworded = read_reworded(json.loads(path.read_text()), tmp_path, scramble)
     assert without_answer(score_drill(reworded.log, spec)) == without_answer(saved.score)
@@ -103,14 +103,14 @@ def test_released_drill_keeps_its_score_after_rewording(path, tmp_path):
 
 @pytest.mark.parametrize(("answer", "points"), [("expired_lock", 15), ("client_retry", 0), ("false_alarm", 0)])
 def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points, tmp_path):
-    card = load(SLUG).card
+    card = load_incident(SLUG).spec
     drill = plan_drill(card, 7, 3)
     saved = history.read(SAVED[0])
     deed = parse_action(f"diagnose {answer}", card, drill.choices)
     log = replace(
         saved.log,
         plan=drill,
-        deeds=tuple(replace(one, deed=deed) if one.deed.verb == "diagnose" else one for one in saved.log.deeds),
+        actions=tuple(replace(one, action=deed) if one.action.verb == "diagnose" else one for one in saved.log.actions),
     )
     reworded = read_reworded(json.loads(msgspec.json.encode(replace(saved, log=log))), tmp_path, lambda text: "same")
     score = score_drill(reworded.log, reworded_card(SLUG).drill)
@@ -120,7 +120,7 @@ def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points
 
 @pytest.mark.parametrize("stored", ["client_retry", "the client retried after a time-out"])
 def test_wrong_answer_is_still_explained_after_rewording(stored):
-    reason = next(one.why_not for one in load(SLUG).card.drill.diagnosis if one.id == "client_retry")
+    reason = next(one.why_not for one in load_incident(SLUG).spec.drill.diagnoses if one.id == "client_retry")
     assert explain_wrong_diagnosis(reworded_card(SLUG), stored) == scramble(reason) != ""
 
 
@@ -128,11 +128,11 @@ def test_wrong_answer_is_still_explained_after_rewording(stored):
     ("slug", "released_name"), [("hll-bad-merge", "FewerUsersCounted"), ("bloom-skips-urls", "FewerPagesFetched")]
 )
 def test_resumed_drill_finds_the_baseline_of_a_renamed_alert(slug, released_name):
-    (before,) = load(slug).card.drill.alert
-    (renamed,) = reworded_card(slug).drill.alert
+    (before,) = load_incident(slug).spec.drill.alert_rules
+    (renamed,) = reworded_card(slug).drill.alert_rules
     assert renamed.name != released_name
     assert renamed.baseline({released_name: 5.0}) == 5.0
-    assert renamed.baseline({before.measure: 6.0}) == 6.0
+    assert renamed.baseline({before.expression: 6.0}) == 6.0
     assert renamed.baseline({"Other": 7.0}) is None
 
 

@@ -6,14 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.card.model import IncidentSpec
-from scenarios.card.view import KINDS
-from scenarios.catalog import load, load_specs
+from scenarios.card.view import KIND_FIELD_BY_FOLDER
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import DrillAction, visible_processes
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import HINT_COST, ActionRecord, BatchResult, DrillLog, Score, describe_batch, score_drill
 from scenarios.records.outcome import AlertFired
 
-DRILL = load("stale-lock-holder").card.drill  # target times: 20 s to acknowledge, 40 s to recover
+DRILL = load_incident("stale-lock-holder").spec.drill  # target times: 20 s to acknowledge, 40 s to recover
 BEAT_S = 20.0
 
 
@@ -57,7 +57,12 @@ def score(verdicts: str, *deeds: tuple[float, str, str]) -> Score:
 
 def test_no_action_scores_zero() -> None:
     found = score("..✖✖✖✖✖✖")
-    assert (found.total, found.impact.preventable_share, found.recovered, found.right) == (0, 1.0, False, False)
+    assert (found.total, found.impact.preventable_share, found.recovered, found.is_diagnosis_correct) == (
+        0,
+        1.0,
+        False,
+        False,
+    )
     assert (found.impact.violations, found.times.recover_s) == (60, None)
 
 
@@ -99,7 +104,7 @@ def test_one_clean_batch_is_not_a_recovery() -> None:
 
 def test_the_last_diagnosis_counts() -> None:
     assert score("..✖✖✓✓", *CURE, (30, "diagnose", "wrong")).parts["diagnosis"] == 0
-    assert score("..✖✖✓✓", (5, "diagnose", "wrong"), *CURE).right
+    assert score("..✖✖✓✓", (5, "diagnose", "wrong"), *CURE).is_diagnosis_correct
 
 
 def test_each_hint_costs_points() -> None:
@@ -165,10 +170,12 @@ def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
     assert (found.impact.preventable_share, found.recovered, found.total) == (0.7, False, 14)
 
 
-@pytest.mark.parametrize("card", [card for card in load_specs() if card.drill.shown_by], ids=lambda card: card.slug)
+@pytest.mark.parametrize(
+    "card", [card for card in load_specs() if card.drill.evidence_logs], ids=lambda card: card.slug
+)
 def test_evidence_names_existing_processes(card: IncidentSpec) -> None:
     """The trainee could not collect evidence from a process that does not exist."""
-    for file in card.drill.shown_by:
+    for file in card.drill.evidence_logs:
         folder, _, begins = file.partition("/")
-        assert folder in KINDS
+        assert folder in KIND_FIELD_BY_FOLDER
         assert any(process.startswith(begins) for process in visible_processes(card)), file

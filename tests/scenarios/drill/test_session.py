@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.plan import plan_incident_drill
 from tests.scenarios.faultline_runs import faultline
 
@@ -15,7 +15,9 @@ pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 SLUG = "stale-lock-holder"
 # A seed with only two baseline batches, which take as long as the others.
 SEED = next(
-    seed for seed in range(100) if plan_incident_drill(load(SLUG).card, load_specs(), seed, 2).batches[2].affected
+    seed
+    for seed in range(100)
+    if plan_incident_drill(load_incident(SLUG).spec, load_specs(), seed, 2).batches[2].affected
 )
 OPTIONS = ("--seed", str(SEED), "--scale", "0.5", "--json")
 
@@ -37,7 +39,7 @@ def test_right_setting_resolves_the_incident(tmp_path: Path) -> None:
     assert code == 0, found
     assert score["total"] >= 85
     assert score["harm"]["share"] <= 0.1
-    assert [alert["name"] for alert in log["alerts"][:1]] == [load(SLUG).card.drill.alert[0].name]
+    assert [alert["name"] for alert in log["alerts"][:1]] == [load_incident(SLUG).spec.drill.alert_rules[0].name]
     assert [done["deed"]["verb"] for done in log["deeds"]] == ["take", "pin", "diagnose", "set", "over"]
     assert [batch["struck"] for batch in log["batches"]][:3] == [False, False, True]
     _, kept = faultline("drills")

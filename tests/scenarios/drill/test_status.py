@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.actions import parse_action, parse_drill_script
 from scenarios.drill.factory import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tui.cli.drill import _execute_command
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)
 ALERT = AlertFired("DuplicateCharges", 0.0, 10, "")
 
@@ -22,7 +22,7 @@ def test_status_reports_the_page_and_is_not_recorded() -> None:
     assert shift.perform(status).endswith("DuplicateCharges, not acknowledged")
     shift.perform(parse_action("ack", CARD, PLAN.choices))
     assert shift.perform(status).endswith("DuplicateCharges, acknowledged")
-    assert [done.deed.verb for done in shift.actions] == ["take"]
+    assert [done.action.verb for done in shift.actions] == ["take"]
 
 
 async def test_script_reports_standard_commands_and_stores_released_verbs() -> None:
@@ -33,7 +33,7 @@ async def test_script_reports_standard_commands_and_stores_released_verbs() -> N
     await shift._run_script()
     assert [text.split()[0] for text in reported if text != shift.status] == ["PAGE", "ack", "mitigate", "resolve"]
     assert shift.status in reported
-    assert [done.deed.verb for done in shift.actions] == ["take", "set", "over"]
+    assert [done.action.verb for done in shift.actions] == ["take", "set", "over"]
 
 
 def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve() -> None:

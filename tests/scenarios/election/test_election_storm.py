@@ -25,7 +25,7 @@ def test_broken_terms_rise_for_ten_seconds_and_fixed_has_no_election(real_runs: 
     assert fixed.metrics["terms"] <= 1
     assert fixed.metrics["answered"] > 50
     for outcome in (broken, fixed):
-        started = [line for line in Records(Path(outcome.run_dir)).supervisor() if line["event"] == "started"]
+        started = [line for line in Records(Path(outcome.run_dir)).supervisor_log() if line["event"] == "started"]
         assert len({line["pid"] for line in started if line["process"] in ("kv1", "kv2", "kv3", "kv4", "kv5")}) == 5
 
 
@@ -38,6 +38,6 @@ async def test_fixing_the_timeouts_manually_ends_the_storm(tmp_path: Path) -> No
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert run.outcome.by_hand == ("set election_ms=300", "set spread=wide", "set heartbeat=T/3")
+    assert run.outcome.manual_action_log == ("set election_ms=300", "set spread=wide", "set heartbeat=T/3")
     assert run.outcome.metrics["no_write_s"] < 5
     assert run.outcome.metrics["answered"] > 50

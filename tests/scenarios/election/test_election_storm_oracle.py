@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_lines
 
 MS = 1_000_000
@@ -75,7 +75,7 @@ def storm_run(
 
 
 def judged(run_dir: Path) -> Outcome:
-    return judge(load("election-storm"), run_dir, 0.0)
+    return compute_verdict(load_incident("election-storm"), run_dir, 0.0)
 
 
 def steady_except(first: int, last: int) -> list[int]:
@@ -141,7 +141,7 @@ def test_duplicate_record_is_malformed_and_file_order_is_ignored(tmp_path: Path)
     assert judged(tmp_path).verdict == "PASS"
     file.write_bytes(b"".join([*lines, lines[7]]))
     outcome = judged(tmp_path)
-    assert (outcome.verdict, outcome.why.partition(":")[0]) == ("ERROR", "history/w1.jsonl")
+    assert (outcome.verdict, outcome.error.partition(":")[0]) == ("ERROR", "history/w1.jsonl")
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
 S = 1_000_000_000
@@ -101,7 +101,7 @@ def leak_run(
 
 
 def judged(run_dir: Path) -> Outcome:
-    return judge(load("lock-leak-crash"), run_dir, 1.0)
+    return compute_verdict(load_incident("lock-leak-crash"), run_dir, 1.0)
 
 
 def test_released_units_and_rejections_just_after_the_crash_pass(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from scenarios.election.stale_lock_holder.payworker import Worker
-from scenarios.kit.calls import OK, Answer, Caller
+from scenarios.kit.calls import OK, Response, RpcClient
 from scenarios.kit.process import Process
 from tests.scenarios.fake_process import FakeProcess
 
@@ -29,11 +29,11 @@ class FakeLocks:
 
 
 class FakeServices:
-    async def call_until_answered(self, _method: str, **_fields: Any) -> Answer:
-        return Answer(0, OK, {"charged": False})
+    async def call_until_answered(self, _method: str, **_fields: Any) -> Response:
+        return Response(0, OK, {"charged": False})
 
-    async def call(self, _method: str, **_fields: Any) -> Answer:
-        return Answer(0, OK, {})
+    async def call(self, _method: str, **_fields: Any) -> Response:
+        return Response(0, OK, {})
 
 
 class BarrierProcess(FakeProcess):
@@ -51,7 +51,7 @@ async def test_order_without_a_lock_retries_independently_of_the_others(tmp_path
     async with asyncio.TaskGroup() as tasks:
         args = {"orders": ORDERS, "ttl_ms": 1_000.0, "poll_ms": 1.0, "watchdog": "off", "check_before_write": "off"}
         process, locks = BarrierProcess(tmp_path, args, tasks), FakeLocks()
-        services = cast(Caller, FakeServices())
+        services = cast(RpcClient, FakeServices())
         await Worker(cast(Process, process), cast(Any, locks), services, services).run()
     assert locks.requested == ["order-0", "order-1", "order-2", "order-2"]
     assert [event for event, _ in process.traced].count("lock.released") == len(ORDERS)

@@ -29,11 +29,11 @@ class ProcessStub:
         self._work = work
         self._detector = detector
 
-    def toggle(self, name: str) -> str:
+    def setting(self, name: str) -> str:
         assert name == "detector"
         return self._detector
 
-    def socket_of(self, process: str) -> str:
+    def socket_path(self, process: str) -> str:
         return str(self._work / f"{process}.sock")
 
     def trace(self, event: str, **_fields: Any) -> None:
@@ -56,7 +56,7 @@ async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
 async def _is_primary(url: str) -> bool:
     port = RedisClient(url)
     try:
-        return await port.primary()
+        return await port.is_primary()
     finally:
         await port.close()
 
@@ -76,7 +76,7 @@ async def test_two_monitors_promote_the_replica_and_demote_the_returning_primary
 
     with pytest.RaisesGroup(Over):
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
-            await serve(process.socket_of("m2"), {"opinion": opinion}, tasks)  # m3 is not running
+            await serve(process.socket_path("m2"), {"opinion": opinion}, tasks)  # m3 is not running
             promoter = Promoter(cast(Process, process))
             monitoring = tasks.create_task(promoter.monitor_primary())
             pair.processes[0].send_signal(signal.SIGSTOP)

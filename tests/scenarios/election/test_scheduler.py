@@ -13,7 +13,7 @@ import pytest
 from cluster.core.errors import OutcomeUnknown
 from scenarios.election.split_brain_scheduler.mailer import Mailer
 from scenarios.election.split_brain_scheduler.scheduler import Scheduler
-from scenarios.kit.calls import Answer, Caller
+from scenarios.kit.calls import Response, RpcClient
 from scenarios.kit.history import History
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
@@ -51,8 +51,8 @@ class DirectMailer:
     def __init__(self, mailer: Mailer) -> None:
         self._mailer = mailer
 
-    async def call(self, method: str, **args: Any) -> Answer:
-        return Answer(0, *await getattr(self._mailer, method)(args))
+    async def call(self, method: str, **args: Any) -> Response:
+        return Response(0, *await getattr(self._mailer, method)(args))
 
 
 class ProcessStub:
@@ -66,7 +66,7 @@ class ProcessStub:
         self.at: dict[str, Any] = {}
         self._fence_on_acquire = fence_on_acquire
 
-    def toggle(self, name: str) -> str:
+    def setting(self, name: str) -> str:
         assert name == "fence_on_acquire"
         return self._fence_on_acquire
 
@@ -80,7 +80,7 @@ class Harness:
         self.store = MemoryLeaderStore("me")
         self.mailer = Mailer(Ledger.open(root / "ledger" / "mailer.jsonl", tasks), fencing=lambda: True)
         self.process = ProcessStub(root, fence_on_acquire)
-        caller = cast(Caller, DirectMailer(self.mailer))
+        caller = cast(RpcClient, DirectMailer(self.mailer))
         self.scheduler = Scheduler(cast(Process, self.process), cast(Any, self.store), caller, now_ns())
 
     async def send_as_previous_leader(self, job: str, batch: int, token: int = 1) -> None:

@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_ending, write_ledger, write_lines
 
 S = 1_000_000_000
@@ -89,7 +89,7 @@ def build_run(
 
 
 def judged(run_dir: Path) -> Outcome:
-    return judge(load("split-brain-scheduler"), run_dir, 1.0)
+    return compute_verdict(load_incident("split-brain-scheduler"), run_dir, 1.0)
 
 
 def test_one_leader_after_the_other_passes(tmp_path: Path) -> None:

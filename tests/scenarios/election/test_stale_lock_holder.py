@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.election.stale_lock_holder import oracle
 from scenarios.records.reader import Line
 from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
@@ -59,7 +59,9 @@ def test_multi_run_commands_report_their_results(tmp_path: Path) -> None:
     assert pair["broken"]["seed"] == pair["canonical"]["seed"] != 0
     code, document = faultline("meta", SLUG, "--runs", tmp_path)
     assert code == 0, document
-    assert [case["name"] for case in document["cases"]] == [case.name for case in load(SLUG).play.METAMORPHIC]
+    assert [case["name"] for case in document["cases"]] == [
+        case.name for case in load_incident(SLUG).workload_module.METAMORPHIC
+    ]
     assert all(case["good"] for case in document["cases"])
 
 

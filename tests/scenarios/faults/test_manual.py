@@ -36,7 +36,7 @@ class Run:
         )
         self.hand = ManualFaults(self.timeline, links, ("w1", "w2"), self._ask, self._ask)
         for name in ("w1", "w2"):
-            self.kernel.started(name, 0)
+            self.kernel.on_started(name, 0)
 
     def _ask(self, name: str, what: object) -> bool:
         self.asked.append((name, what))
@@ -53,38 +53,38 @@ class Run:
 
     @property
     def told(self) -> list[tuple[str, str, str, int]]:
-        return [(line["phase"], line["do"], line["target"], line["mono_ns"]) for line in Records(self.root).faults()]
+        return [(line["phase"], line["do"], line["target"], line["mono_ns"]) for line in Records(self.root).fault_log()]
 
 
 async def test_pause_is_logged_when_confirmed_and_ends_on_time(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("pause w1 1ms") == "pause w1"
     assert run.told == []
-    assert run.kernel.stopped("w1", 5)
+    assert run.kernel.on_stopped("w1", 5)
     await run.undone()
     assert run.asked == [("w1", signal.SIGSTOP), ("w1", signal.SIGCONT)]
-    run.kernel.continued("w1", 9)
+    run.kernel.on_continued("w1", 9)
     assert run.told == [("landed", "pause", "w1", 5_000), ("ended", "pause", "w1", 9_000)]
-    assert Records(tmp_path).by_hand() == ("pause w1",)
+    assert Records(tmp_path).manual_action_log() == ("pause w1",)
 
 
 @pytest.mark.parametrize("text", ["resume w1", "resume"])
 async def test_resume_continues_a_paused_process(tmp_path: Path, text: str) -> None:
     run = Run(tmp_path)
     run.obey("pause w1")
-    run.kernel.stopped("w1", 5)
+    run.kernel.on_stopped("w1", 5)
     assert run.obey(text) == "resume w1"
     assert run.asked == [("w1", signal.SIGSTOP), ("w1", signal.SIGCONT)]
-    run.kernel.continued("w1", 9)
+    run.kernel.on_continued("w1", 9)
     assert run.told == [("landed", "pause", "w1", 5_000), ("ended", "pause", "w1", 9_000)]
 
 
 async def test_crash_is_an_expected_exit_and_is_followed_by_a_restart(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("crash w1")
-    assert run.kernel.exited("w1", -signal.SIGKILL, 5)
+    assert run.kernel.on_exited("w1", -signal.SIGKILL, 5)
     run.obey("restart w1")
-    run.kernel.started("w1", 8)
+    run.kernel.on_started("w1", 8)
     assert run.asked == [("w1", signal.SIGKILL), ("w1", "start")]
     assert [line[:3] for line in run.told] == [
         ("landed", "kill", "w1"),
@@ -96,7 +96,7 @@ async def test_crash_is_an_expected_exit_and_is_followed_by_a_restart(tmp_path: 
 async def test_crash_without_a_restart_has_no_end(tmp_path: Path) -> None:
     run = Run(tmp_path)
     run.obey("crash w1")
-    run.kernel.exited("w1", -signal.SIGKILL, 5)
+    run.kernel.on_exited("w1", -signal.SIGKILL, 5)
     run.timeline.close()
     assert [line[0] for line in run.told] == ["landed"]
 
@@ -106,7 +106,7 @@ async def test_planned_kill_outlasts_a_manual_crash(tmp_path: Path) -> None:
     run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", ms=60_000))
     run.obey("crash w1 w2 1ms")
     for name in ("w1", "w2"):
-        run.kernel.exited(name, -signal.SIGKILL, 5)
+        run.kernel.on_exited(name, -signal.SIGKILL, 5)
     run.timeline.on_trace_event("a", "w2")
     await run.undone()
     assert run.asked[2:] == [("w2", "start")]
@@ -118,7 +118,7 @@ async def test_planned_kill_outlasts_a_manual_crash(tmp_path: Path) -> None:
 async def test_planned_restart_starts_a_manually_crashed_process(tmp_path: Path) -> None:
     run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", ms=1))
     run.obey("crash w1")
-    run.kernel.exited("w1", -signal.SIGKILL, 5)
+    run.kernel.on_exited("w1", -signal.SIGKILL, 5)
     run.timeline.on_trace_event("a", "w2")
     await run.undone()
     assert run.asked == [("w1", signal.SIGKILL), ("w1", "start")]
@@ -128,7 +128,7 @@ async def test_planned_pause_holds_a_manually_paused_process(tmp_path: Path) -> 
     """The planned pause lasts its full time, although the kernel does not report a second SIGSTOP."""
     run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", ms=60_000))
     run.obey("pause w1 1ms")
-    run.kernel.stopped("w1", 5)
+    run.kernel.on_stopped("w1", 5)
     run.timeline.on_trace_event("a", "w2")
     ended = asyncio.Event()
     asyncio.get_running_loop().call_later(0.005, ended.set)
@@ -140,35 +140,35 @@ async def test_planned_pause_holds_a_manually_paused_process(tmp_path: Path) -> 
 
 def test_reports_of_other_faults_are_ignored(tmp_path: Path) -> None:
     run = Run(tmp_path)
-    assert not run.kernel.stopped("w1", 5)
-    assert not run.kernel.exited("w2", -signal.SIGKILL, 6)
-    run.kernel.continued("w1", 7)
+    assert not run.kernel.on_stopped("w1", 5)
+    assert not run.kernel.on_exited("w2", -signal.SIGKILL, 6)
+    run.kernel.on_continued("w1", 7)
     run.obey("crash w1")
-    assert not run.kernel.exited("w1", 1, 8)
+    assert not run.kernel.on_exited("w1", 1, 8)
     assert run.told == []
 
 
 async def test_external_stop_counts_as_a_manual_fault(tmp_path: Path) -> None:
     run = Run(tmp_path)
-    assert not run.kernel.stopped("w1", 5)
+    assert not run.kernel.on_stopped("w1", 5)
     run.hand.record_external_stop("w1", 5)
     run.obey("heal w1")
-    run.kernel.continued("w1", 7)
+    run.kernel.on_continued("w1", 7)
     assert run.told == [("landed", "pause", "w1", 5_000), ("ended", "pause", "w1", 7_000)]
 
 
 async def test_healing_a_planned_pause_counts_as_a_manual_change(tmp_path: Path) -> None:
     run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", ms=60_000))
     run.timeline.on_trace_event("a", "w2")
-    run.kernel.stopped("w1", 5)
+    run.kernel.on_stopped("w1", 5)
     assert run.obey("heal") == "heal w1"
-    run.kernel.continued("w1", 7)
+    run.kernel.on_continued("w1", 7)
     assert run.told == [
         ("landed", "pause", "w1", 5_000),
         ("landed", "heal", "w1", 7_000),
         ("ended", "pause", "w1", 7_000),
     ]
-    assert Records(tmp_path).by_hand() == ("heal w1",)
+    assert Records(tmp_path).manual_action_log() == ("heal w1",)
     run.timeline.close()
 
 
@@ -176,7 +176,7 @@ def test_setting_change_is_logged_immediately(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("set fencing on") == "fencing set to on"
     assert run.asked == [("fencing", "on")]
-    assert Records(tmp_path).by_hand() == ("set fencing=on",)
+    assert Records(tmp_path).manual_action_log() == ("set fencing=on",)
 
 
 @pytest.mark.parametrize(
@@ -195,9 +195,9 @@ def test_setting_change_is_logged_immediately(tmp_path: Path) -> None:
 def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, before: list[str], text: str, said: str) -> None:
     run = Run(tmp_path)
     if "stopped" in before:
-        run.kernel.stopped("w1", 1)
+        run.kernel.on_stopped("w1", 1)
     if "exited" in before:
-        run.kernel.exited("w1", 0, 1)
+        run.kernel.on_exited("w1", 0, 1)
     with pytest.raises(UsageError, match=f"^{said}$"):
         run.obey(text)
     assert run.asked == []

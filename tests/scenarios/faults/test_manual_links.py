@@ -13,7 +13,7 @@ from cluster.core.errors import UsageError
 from scenarios.card.faults import Fault
 from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.links import LinkFaults
-from scenarios.faults.log import MANUAL_INDEX, FaultLog, Step
+from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.lines import LineFile
 from scenarios.records import Records
@@ -44,8 +44,8 @@ class Run:
         )
         self.later: list[Callable[[], None]] = []
 
-    def _adopt(self, fault: Fault, ms: float | None, delay_ms: float, jitter_ms: float) -> Step:
-        return Step(MANUAL_INDEX, fault, None, None, 0.0, ms, delay_ms, jitter_ms)
+    def _adopt(self, fault: Fault, ms: float | None, delay_ms: float, jitter_ms: float) -> FaultStep:
+        return FaultStep(MANUAL_INDEX, fault, None, None, 0.0, ms, delay_ms, jitter_ms)
 
     def _later(self, _ms: float, do: Callable[[], None]) -> None:
         self.later.append(do)
@@ -64,14 +64,14 @@ class Run:
 
     @property
     def told(self) -> list[tuple[str, str, str]]:
-        return [(line["phase"], line["do"], line["target"]) for line in Records(self.root).faults()]
+        return [(line["phase"], line["do"], line["target"]) for line in Records(self.root).fault_log()]
 
 
 def test_manual_partition_is_logged_and_healed(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("cut w1 | payd redis") == "partition w1 | payd redis"
     assert all(rule.fault.cut for injector in (run.calls, run.bytes) for rule in injector.rules.values())
-    assert Records(tmp_path).by_hand() == ("cut w1 | payd redis",)
+    assert Records(tmp_path).manual_action_log() == ("cut w1 | payd redis",)
     assert run.heal() == "heal w1 | payd redis"
     assert run.told == [("landed", "cut", "w1 | payd redis"), ("ended", "cut", "w1 | payd redis")]
     assert run.heal() == ""

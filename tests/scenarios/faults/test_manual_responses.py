@@ -13,7 +13,7 @@ from scenarios.card.faults import Fault
 from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
-from scenarios.kit.calls import Call
+from scenarios.kit.calls import Request
 from scenarios.kit.proxy_responses import ResponseFaults
 from scenarios.lines import LineFile
 from scenarios.records import Records
@@ -57,11 +57,11 @@ class Run:
 
     def applied(self) -> None:
         self.timeline.applied("x1", self.proxy.version)
-        self.response_faults.set_faults(self.proxy.rules.get(LINK, LinkRule(LinkFault(*LINK))).answers)
+        self.response_faults.set_faults(self.proxy.rules.get(LINK, LinkRule(LinkFault(*LINK))).response_faults)
 
     def call(self, number: int, **args: str) -> float | None:
         """Return how long the call's response is held: 0 if it is dropped, None if it passes."""
-        caught = self.response_faults.claim(Call(number, "charge", args))
+        caught = self.response_faults.claim(Request(number, "charge", args))
         if caught is None:
             return None
         self.timeline.on_response_fault(caught.fault.step, caught.value)
@@ -70,7 +70,7 @@ class Run:
 
     @property
     def told(self) -> list[tuple[str, str, int]]:
-        return [(line["phase"], line["do"], line["step"]) for line in Records(self.root).faults()]
+        return [(line["phase"], line["do"], line["step"]) for line in Records(self.root).fault_log()]
 
 
 async def test_drop_ends_after_its_hit_count(tmp_path: Path) -> None:
@@ -83,7 +83,7 @@ async def test_drop_ends_after_its_hit_count(tmp_path: Path) -> None:
         *[("hit", "drop_response", -1)] * 2,
         ("ended", "drop_response", -1),
     ]
-    assert Records(tmp_path).by_hand() == ("drop_response checkout > payd",)
+    assert Records(tmp_path).manual_action_log() == ("drop_response checkout > payd",)
 
 
 async def test_responses_are_held_per_value_and_others_pass(tmp_path: Path) -> None:
@@ -121,14 +121,14 @@ async def test_armed_failpoint_takes_effect_when_the_kernel_reports_the_stop(tmp
         run.timeline.on_trace_event("pay.before", "w1")
     arm = run.timeline.arm_manually("pay.before", "w1", "pause", 2_000.0)
     assert (arm.failpoint, arm.action, arm.nth, arm.ms) == ("pay.before", "pause", 1, 2_000.0)
-    assert run.timeline.arms("w1") == [arm]  # armed again if the process restarts first
+    assert run.timeline.arm_messages("w1") == [arm]  # armed again if the process restarts first
     assert run.told == []  # armed, but not yet in effect
     run.timeline.on_trace_event("pay.before", "w1")
     run.timeline.on_failpoint("w1", arm.step, "")
     assert run.signals == []  # the process stops itself
-    run.timeline.processes.stopped("w1", 7)
+    run.timeline.processes.on_stopped("w1", 7)
     assert run.told == [("landed", "pause", -1)]
-    assert run.timeline.arms("w1") == []
+    assert run.timeline.arm_messages("w1") == []
     run.timeline.close()
 
 
@@ -136,4 +136,4 @@ async def test_a_delay_by_hand_marks_the_run_as_changed(tmp_path: Path) -> None:
     run = Run(tmp_path)
     arm = run.timeline.arm_manually("pay.before", "w1", "delay", 80.0)
     run.timeline.on_failpoint("w1", arm.step, "")
-    assert Records(tmp_path).by_hand() == ("delay w1",)
+    assert Records(tmp_path).manual_action_log() == ("delay w1",)

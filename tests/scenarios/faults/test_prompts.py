@@ -6,7 +6,7 @@ import signal
 from pathlib import Path
 
 from scenarios.card.faults import Fault
-from scenarios.faults.log import Step
+from scenarios.faults.log import FaultStep
 from scenarios.faults.timeline import Timeline
 from scenarios.process_messages import Arm
 from tests.scenarios.faults.test_timeline import KILLS, Kernel, phases, timeline_of
@@ -14,10 +14,10 @@ from tests.scenarios.faults.test_timeline import KILLS, Kernel, phases, timeline
 Asked = list[tuple[list[str], str]]  # the proposed faults, and the process stopped at its failpoint
 
 
-def asking(kernel: Kernel, tmp_path: Path, *faults: Fault) -> tuple[Timeline, Asked, list[Step]]:
+def asking(kernel: Kernel, tmp_path: Path, *faults: Fault) -> tuple[Timeline, Asked, list[FaultStep]]:
     timeline, asked, steps = timeline_of(kernel, tmp_path, *faults), [], []
 
-    def ask(together: tuple[Step, ...], process: str) -> None:
+    def ask(together: tuple[FaultStep, ...], process: str) -> None:
         steps.extend(together)
         asked.append(([f"{step.fault.do} {step.fault.target}" for step in together], process))
 
@@ -28,12 +28,12 @@ def asking(kernel: Kernel, tmp_path: Path, *faults: Fault) -> tuple[Timeline, As
 async def test_kill_at_a_failpoint_stops_the_process_and_kills_it_if_approved(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline, asked, steps = asking(kernel, tmp_path, KILLS[0])
-    assert [(arm.action, arm.nth) for arm in timeline.arms("r")] == [("pause", 2)]
+    assert [(arm.action, arm.nth) for arm in timeline.arm_messages("r")] == [("pause", 2)]
     timeline.on_failpoint("r", 0, "")
     assert (asked, kernel.signals) == ([(["kill r"], "r")], [])
     timeline.approve(steps[0], "r")
     assert kernel.signals == [("r", signal.SIGKILL)]
-    timeline.processes.exited("r", -signal.SIGKILL, 7)
+    timeline.processes.on_exited("r", -signal.SIGKILL, 7)
     assert phases(tmp_path) == [(0, "landed")]
 
 
@@ -63,9 +63,9 @@ def test_delay_is_prompted_before_the_workload_and_then_armed(tmp_path: Path) ->
     armed: list[tuple[str, Arm]] = []
     timeline, asked, steps = asking(Kernel(), tmp_path, slow)
     timeline.arm_process = lambda process, arm: armed.append((process, arm))
-    assert timeline.arms("r") == []
+    assert timeline.arm_messages("r") == []
     timeline.set_up()
     assert asked == [(["delay r"], "")]
     timeline.approve(steps[0])
-    assert armed == [("r", Arm("pay.in_flight", "delay", ms=900.0, field="payment", left={"p-1": 1}))]
-    assert timeline.arms("r") == [armed[0][1]]  # also after a restart
+    assert armed == [("r", Arm("pay.in_flight", "delay", ms=900.0, field="payment", hits_left={"p-1": 1}))]
+    assert timeline.arm_messages("r") == [armed[0][1]]  # also after a restart

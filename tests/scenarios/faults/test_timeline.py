@@ -76,22 +76,22 @@ async def passed(ms: float) -> None:
 
 
 def phases(tmp_path: Path) -> list[tuple[int, str]]:
-    return [(line["step"], line["phase"]) for line in Records(tmp_path).faults()]
+    return [(line["step"], line["phase"]) for line in Records(tmp_path).fault_log()]
 
 
 async def test_a_step_at_a_failpoint_is_armed_and_undone(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, AT_LINE)
-    assert timeline.arms("w1") == [Arm("pay.before", "pause", nth=3, hold=True, ms=10.0)]
-    assert timeline.arms("w2") == []
+    assert timeline.arm_messages("w1") == [Arm("pay.before", "pause", nth=3, hold=True, ms=10.0)]
+    assert timeline.arm_messages("w2") == []
     for _ in range(3):
         timeline.on_trace_event("pay.before", "w1")
     timeline.on_failpoint("w1", 0, "")
-    timeline.processes.stopped("w1", 7)
+    timeline.processes.on_stopped("w1", 7)
     await kernel.undoing.wait()
-    timeline.processes.continued("w1", 9)
+    timeline.processes.on_continued("w1", 9)
     assert kernel.signals == [("w1", signal.SIGCONT)]
-    assert [(line["phase"], line["mono_ns"]) for line in Records(tmp_path).faults()] == [
+    assert [(line["phase"], line["mono_ns"]) for line in Records(tmp_path).fault_log()] == [
         ("landed", 7_000),
         ("ended", 9_000),
     ]
@@ -108,15 +108,15 @@ async def test_a_step_at_a_failpoint_is_armed_and_undone(tmp_path: Path) -> None
 async def test_kill_hits_are_counted_across_restarts(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, *KILLS)
-    assert [arm.nth for arm in timeline.arms("r")] == [2, 4]
+    assert [arm.nth for arm in timeline.arm_messages("r")] == [2, 4]
     for _ in range(2):
         timeline.on_trace_event("refund.committed", "r")
     timeline.on_failpoint("r", 0, "")
-    assert timeline.processes.exited("r", -signal.SIGKILL, 7)
+    assert timeline.processes.on_exited("r", -signal.SIGKILL, 7)
     await kernel.undoing.wait()
     assert kernel.restarts == ["r"]
-    timeline.processes.started("r", 8)
-    assert [(arm.step, arm.nth) for arm in timeline.arms("r")] == [
+    timeline.processes.on_started("r", 8)
+    assert [(arm.step, arm.nth) for arm in timeline.arm_messages("r")] == [
         (1, 2)
     ]  # two of the four hits came before the restart
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
@@ -125,12 +125,17 @@ async def test_kill_hits_are_counted_across_restarts(tmp_path: Path) -> None:
 def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
     slow = Fault(on="failpoint:pay.in_flight@r", do="delay", target="r", ms=900, where={"payment": ("p-1", "p-2")})
     timeline = timeline_of(Kernel(), tmp_path, slow)
-    assert timeline.arms("r") == [Arm("pay.in_flight", "delay", ms=900.0, field="payment", left={"p-1": 1, "p-2": 1})]
+    assert timeline.arm_messages("r") == [
+        Arm("pay.in_flight", "delay", ms=900.0, field="payment", hits_left={"p-1": 1, "p-2": 1})
+    ]
     timeline.on_failpoint("r", 0, "p-2")
-    assert timeline.arms("r")[0].left == {"p-1": 1}
+    assert timeline.arm_messages("r")[0].hits_left == {"p-1": 1}
     timeline.on_failpoint("r", 0, "p-1")
-    assert timeline.arms("r") == []
-    assert [(line["phase"], line["value"]) for line in Records(tmp_path).faults()] == [("hit", "p-2"), ("hit", "p-1")]
+    assert timeline.arm_messages("r") == []
+    assert [(line["phase"], line["value"]) for line in Records(tmp_path).fault_log()] == [
+        ("hit", "p-2"),
+        ("hit", "p-1"),
+    ]
     assert [line["value"] for line in comparable_log(Records(tmp_path))] == ["p-1", "p-2"]
 
 
@@ -138,13 +143,13 @@ def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
 def test_exit_without_a_due_step_is_not_a_fault(tmp_path: Path, status: int) -> None:
     timeline = timeline_of(Kernel(), tmp_path, *KILLS)
     timeline.on_trace_event("refund.committed", "r")
-    assert not timeline.processes.exited("r", status, 7)
+    assert not timeline.processes.on_exited("r", status, 7)
 
 
 def test_event_triggered_step_waits_for_its_nth_event(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, ON_HEARING)
-    assert timeline.arms("w2") == []
+    assert timeline.arm_messages("w2") == []
     for event, process in (("lock.acquired", "w1"), ("lock.acquired", "w2"), ("lock.released", "w2")):
         timeline.on_trace_event(event, process)
     assert kernel.signals == []
@@ -156,17 +161,17 @@ def test_event_triggered_step_waits_for_its_nth_event(tmp_path: Path) -> None:
 def test_external_stop_is_neither_logged_nor_undone(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, AT_LINE)
-    timeline.processes.stopped("w1", 7)
-    timeline.processes.continued("w1", 9)
+    timeline.processes.on_stopped("w1", 7)
+    timeline.processes.on_continued("w1", 9)
     assert kernel.signals == []
-    assert Records(tmp_path).faults() == []
+    assert Records(tmp_path).fault_log() == []
 
 
 async def test_process_paused_by_two_steps_resumes_after_the_last(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, *reversed(TWO_PAUSES))
     timeline.on_trace_event("second", "w2")
-    timeline.processes.stopped("w1", 1)
+    timeline.processes.on_stopped("w1", 1)
     timeline.on_trace_event("first", "w2")  # already stopped, so the kernel reports nothing
     await passed(5)
     assert kernel.signals == [("w1", signal.SIGSTOP)]
@@ -178,8 +183,8 @@ async def test_dead_process_is_no_longer_held(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, TWO_PAUSES[1], Fault(on="trace:second@w2", do="kill", target="w1"))
     timeline.on_trace_event("second", "w2")
-    timeline.processes.stopped("w1", 1)
-    assert timeline.processes.exited("w1", -signal.SIGKILL, 2)
+    timeline.processes.on_stopped("w1", 1)
+    assert timeline.processes.on_exited("w1", -signal.SIGKILL, 2)
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended")]
     timeline.close()
     assert len(phases(tmp_path)) == 3  # a kill that is not undone has no end
@@ -190,13 +195,13 @@ async def test_kill_of_a_dead_process_keeps_it_down(tmp_path: Path) -> None:
     kernel = Kernel()
     kills = (Fault(on=f"trace:{event}@w2", do="kill", target="w1", ms=ms) for event, ms in (("a", 1), ("b", 250)))
     timeline = timeline_of(kernel, tmp_path, *kills)
-    assert not timeline.processes.exited("w1", -signal.SIGKILL, 1)
+    assert not timeline.processes.on_exited("w1", -signal.SIGKILL, 1)
     timeline.on_trace_event("b", "w2")
     timeline.on_trace_event("a", "w2")
     assert kernel.signals == []
     await kernel.undoing.wait()
     assert phases(tmp_path) == [(1, "landed"), (0, "landed"), (0, "ended")]
-    timeline.processes.started("w1", 2)
+    timeline.processes.on_started("w1", 2)
     assert kernel.restarts == ["w1"]
     assert phases(tmp_path)[3:] == [(1, "ended")]
 
@@ -207,9 +212,9 @@ async def test_process_killed_by_one_step_is_restarted_by_another(tmp_path: Path
     timeline = timeline_of(kernel, tmp_path, *ends)
     timeline.on_trace_event("a", "w2")
     assert kernel.signals == [("w1", signal.SIGTERM)]
-    assert timeline.processes.exited("w1", 0, 1)
+    assert timeline.processes.on_exited("w1", 0, 1)
     timeline.on_trace_event("b", "w2")
-    timeline.processes.started("w1", 2)
+    timeline.processes.on_started("w1", 2)
     assert kernel.restarts == ["w1"]
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
 
@@ -221,13 +226,13 @@ async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -
     timeline.set_up()
     assert kernel.signals == [("w1", signal.SIGSTOP)]
     assert timeline.pending_at_start == {"fault[0]"}
-    timeline.processes.stopped("w1", 1)
+    timeline.processes.on_stopped("w1", 1)
     assert timeline.pending_at_start == set()
     assert timeline.pending == {"fault[1]"}
     timeline.start()
     await passed(5)
     assert kernel.signals[1:] == [("w2", signal.SIGSTOP)]
-    timeline.processes.stopped("w2", 2)
+    timeline.processes.on_stopped("w2", 2)
     assert timeline.pending == set()
     timeline.close()
 
@@ -251,7 +256,7 @@ async def test_step_disabled_by_settings_is_skipped_without_renumbering(tmp_path
     timeline.on_trace_event("a", "w2")
     assert kernel.signals == []
     timeline.on_trace_event("first", "w2")
-    timeline.processes.stopped("w1", 1)
+    timeline.processes.on_stopped("w1", 1)
     timeline.close()
     assert phases(tmp_path) == [(1, "landed"), (1, "ended")]
 
@@ -269,7 +274,7 @@ async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) 
     await injector.healed.wait()
     timeline.applied("x1", injector.applied_rules[-1][0])
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
-    assert Records(tmp_path).faults()[0]["who"] == ["x1"]
+    assert Records(tmp_path).fault_log()[0]["who"] == ["x1"]
 
 
 async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Path) -> None:

@@ -14,4 +14,4 @@ PREFIX = "faultline:test:"
 
 def bus_of(kind: str, url: str, name: str, *, qos: int, acks_itself: bool = True) -> AbstractAsyncContextManager[Bus]:
     process: Any = SimpleNamespace(name=name, backends={kind: (url,)}, key_prefix=PREFIX)
-    return open_bus(cast(Process, process), kind, qos=qos, acks_itself=acks_itself)
+    return open_bus(cast(Process, process), kind, qos=qos, auto_ack=acks_itself)

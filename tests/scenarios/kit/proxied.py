@@ -15,7 +15,7 @@ from cluster.faults.plan import LinkFault
 from scenarios.card.links import LinkRule, ResponseFault
 from scenarios.kit.process import Process
 from scenarios.kit.proxy import Proxy
-from scenarios.process_messages import Caught, ProcessMessage, Route, Routed
+from scenarios.process_messages import ProcessMessage, ResponseIntercepted, RulesApplied, SetLinkRules
 
 HEALTHY = LinkRule(LinkFault("a", "b"))
 CUT = LinkRule(LinkFault("a", "b", cut=True))
@@ -34,9 +34,9 @@ class FakeProxyProcess:
         self.traced: list[str] = []
         self.caught = asyncio.Event()
 
-    def say(self, word: ProcessMessage) -> None:
+    def send_to_runner(self, word: ProcessMessage) -> None:
         self.said.append(word)
-        if isinstance(word, Caught):
+        if isinstance(word, ResponseIntercepted):
             self.caught.set()
 
     def trace(self, event: str, **_fields: Any) -> None:
@@ -56,12 +56,12 @@ class RunningProxy:
 
     def obey_all(self, *rules: LinkRule) -> None:
         self._version += 1
-        self.proxy.apply_route(Route(self._version, rules))
-        assert self.lived.said[-1] == Routed("x1", self._version)
+        self.proxy.apply_route(SetLinkRules(self._version, rules))
+        assert self.lived.said[-1] == RulesApplied("x1", self._version)
 
     @property
     def caught(self) -> list[tuple[int, str]]:
-        return [(word.step, word.value) for word in self.lived.said if isinstance(word, Caught)]
+        return [(word.step, word.value) for word in self.lived.said if isinstance(word, ResponseIntercepted)]
 
 
 class Over(Exception):

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached, serve
+from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
 
 
 class Over(Exception):
@@ -25,7 +25,7 @@ async def test_responses_match_their_calls_in_any_order(tmp_path: Path) -> None:
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"wait": wait}, tasks)
-            caller = await Caller.connect(str(tmp_path / "s"))
+            caller = await RpcClient.connect(str(tmp_path / "s"))
             calls = [tasks.create_task(caller.call("wait", number=number)) for number in range(3)]
             for number in (2, 0, 1):
                 turn[number].set()
@@ -47,7 +47,7 @@ async def test_lost_connection_is_undecided_and_the_next_call_reconnects(tmp_pat
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"never": never, "echo": echo}, tasks)
-            caller = await Caller.connect(str(tmp_path / "s"))
+            caller = await RpcClient.connect(str(tmp_path / "s"))
             # Invalid input makes the server close the connection, which fails all its calls.
             calls = await asyncio.gather(caller.call("never"), caller.call("no such method"), return_exceptions=True)
             assert [type(outcome) for outcome in calls] == [OutcomeUnknown, OutcomeUnknown]
@@ -65,7 +65,7 @@ async def test_timeout_is_undecided_and_the_late_response_is_ignored(tmp_path: P
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"late": late, "echo": echo}, tasks)
-            caller = await Caller.connect(str(tmp_path / "s"))
+            caller = await RpcClient.connect(str(tmp_path / "s"))
             with pytest.raises(OutcomeUnknown, match="within 1 ms"):
                 await caller.call("late", within_ms=1, number=1)
             go_on.set()  # the late response arrives first and matches no call
@@ -74,12 +74,12 @@ async def test_timeout_is_undecided_and_the_late_response_is_ignored(tmp_path: P
 
 
 async def test_unsent_call_is_a_definite_failure(tmp_path: Path) -> None:
-    caller = Caller(str(tmp_path / "s"))
-    with pytest.raises(Unreached, match="cannot connect"):
+    caller = RpcClient(str(tmp_path / "s"))
+    with pytest.raises(RequestNotSent, match="cannot connect"):
         await caller.call("echo")
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
-            connecting = tasks.create_task(Caller.connect(str(tmp_path / "s")))
+            connecting = tasks.create_task(RpcClient.connect(str(tmp_path / "s")))
             await asyncio.sleep(0)
             await serve(str(tmp_path / "s"), {"echo": echo}, tasks)
             assert (await caller.call("echo")).status == OK

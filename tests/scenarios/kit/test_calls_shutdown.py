@@ -3,7 +3,7 @@
 import asyncio
 import socket
 
-from scenarios.kit.calls import CALLS, Call, _ServerConnection
+from scenarios.kit.calls import REQUEST_CODEC, Request, _ServerConnection
 
 
 async def test_call_during_shutdown_closes_the_connection():
@@ -15,7 +15,7 @@ async def test_call_during_shutdown_closes_the_connection():
         transport, connection = await loop.create_unix_connection(
             lambda: _ServerConnection({"ping": None}, finished, set()), sock=near
         )
-        connection.data_received(CALLS.encode(Call(id=1, method="ping", args={})))
+        connection.data_received(REQUEST_CODEC.encode(Request(id=1, method="ping", args={})))
         assert transport.is_closing()
         far.setblocking(False)
         assert await loop.sock_recv(far, 1) == b""

@@ -52,7 +52,7 @@ async def test_hold_blocks_earlier_hits_until_it_acts() -> None:
 async def test_field_filter_acts_on_matching_values_up_to_the_hit_count() -> None:
     happened: list[str] = []
     points = Failpoints(happened.append, lambda step, value: happened.append(f"{step} {value}"))
-    points.arm(Arm("pay.in_flight", "delay", step=3, ms=1.0, field="payment", left={"p-1": 1, "p-2": 2}))
+    points.arm(Arm("pay.in_flight", "delay", step=3, ms=1.0, field="payment", hits_left={"p-1": 1, "p-2": 2}))
     for payment in ("p-1", "p-1", "p-2", "p-3", "p-2", "p-2"):
         await points.hit("pay.in_flight", {"payment": payment})
     await points.hit("pay.in_flight", {"order": "p-1"})
@@ -68,7 +68,7 @@ async def test_hold_count_blocks_only_the_last_hits() -> None:
 async def test_a_delay_holds_one_task_and_lets_the_others_run() -> None:
     happened: list[str] = []
     points = Failpoints(happened.append, lambda _, value: happened.append(f"delayed {value}"))
-    points.arm(Arm("pay.in_flight", "delay", ms=1.0, field="payment", left={"p-1": 1}))
+    points.arm(Arm("pay.in_flight", "delay", ms=1.0, field="payment", hits_left={"p-1": 1}))
 
     async def passes(payment: str) -> None:
         await points.hit("pay.in_flight", {"payment": payment})

@@ -28,7 +28,7 @@ class Member(FakeProcess):
     def wall_us(self) -> int:
         return 1_000
 
-    async def for_ever(self) -> None:
+    async def serve_forever(self) -> None:
         self.served.set()
 
 

@@ -67,9 +67,14 @@ class Effects:
 def once_of(
     store: Store, *, within: bool = False, locks: bool = False, compares: bool = False, ttl_ms: float = DAY_MS
 ) -> IdempotencyGuard:
-    keep = store.keep_within if within and isinstance(store, SqlStore) else None
+    keep = store.keep_in_transaction if within and isinstance(store, SqlStore) else None
     return IdempotencyGuard(
-        store, within=keep, locks=locks, compares=lambda: compares, ttl_ms=ttl_ms, retry_after_ms=300.0
+        store,
+        store_in_transaction=keep,
+        locks_keys=locks,
+        compares_fingerprints=lambda: compares,
+        ttl_ms=ttl_ms,
+        retry_after_ms=300.0,
     )
 
 

@@ -28,7 +28,9 @@ def hotel(root: Path) -> tuple[Service, list[Callable[[], Entry]]]:
 
 def stock(root: Path) -> tuple[Service, list[Callable[[], Entry]]]:
     service = Stock(root / "inventory.sqlite", 10)
-    return service, [lambda event=event: service.take(event, {}, "m", dedup=True) for event in ("e1", "e2", "e3", "e4")]
+    return service, [
+        lambda event=event: service.apply_event(event, {}, "m", dedup=True) for event in ("e1", "e2", "e3", "e4")
+    ]
 
 
 def orders(root: Path) -> tuple[Service, list[Callable[[], Entry]]]:

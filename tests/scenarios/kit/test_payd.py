@@ -73,7 +73,7 @@ async def test_nothing_is_stored_without_a_key_or_while_disabled(tmp_path: Path)
     async with payd(tmp_path, REMEMBERS, dict(ON)) as (service, lived):
         for _ in range(2):
             await service.charge({**CHARGE, "key": None})
-        lived.toggles["server_idem"] = "off"  # hot: read at every request
+        lived.settings["server_idem"] = "off"  # hot: read at every request
         for _ in range(2):
             await service.charge({**CHARGE, "key": "k"})
     assert kinds(tmp_path) == ["charged"] * 4

@@ -19,7 +19,7 @@ from cluster.backends.redis.client import RedisClient
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from scenarios.card.links import LinkRule
-from scenarios.kit.calls import OK, Caller, OutcomeUnknown, serve
+from scenarios.kit.calls import OK, OutcomeUnknown, RpcClient, serve
 from scenarios.kit.proxy import CONNECTIONS_MAX, _UnidentifiedConnection
 from tests.scenarios.kit.proxied import CUT, HEALTHY, RunningProxy, between, response_fault_rule, running
 
@@ -40,7 +40,7 @@ class Payd:
 async def test_calls_and_responses_are_forwarded(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (_, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         answers = await asyncio.gather(*(caller.call("charge", payment=f"p-{number}") for number in range(50)))
         assert [answer.body["payment"] for answer in answers] == [f"p-{number}" for number in range(50)]
 
@@ -50,7 +50,7 @@ async def test_dropped_response_keeps_the_effect_and_the_connection(tmp_path: Pa
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
         proxy.obey(response_fault_rule("p-1"))
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         first = asyncio.ensure_future(caller.call("charge", payment="p-1"))
         await proxy.lived.caught.wait()
         assert payd.charged == ["p-1"]
@@ -67,7 +67,7 @@ async def test_held_response_is_overtaken_by_later_ones(tmp_path: Path, hold_ms:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
         proxy.obey(response_fault_rule("p-1", hold_ms=hold_ms))
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         held = asyncio.ensure_future(caller.call("charge", payment="p-1"))
         await proxy.lived.caught.wait()
         assert (await caller.call("charge", payment="p-2")).body == {"payment": "p-2"}
@@ -83,7 +83,7 @@ async def test_partition_is_silent_and_buffered_data_arrives_after_healing(tmp_p
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         assert (await caller.call("charge", payment="p-1")).status == OK
         proxy.obey(CUT, CUT)
         with pytest.raises(OutcomeUnknown, match="no response within"):
@@ -100,7 +100,7 @@ async def test_one_way_partition_blocks_only_one_direction(tmp_path: Path) -> No
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         await caller.call("charge", payment="p-1")
         payd.rung.clear()
         proxy.obey(HEALTHY, CUT)
@@ -118,7 +118,7 @@ async def test_partition_delays_connects_and_hides_disconnects(tmp_path: Path) -
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
         proxy.obey(CUT, CUT)
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         with pytest.raises(OutcomeUnknown):
             await caller.call("charge", within_ms=20, payment="p-1")
         caller.close()
@@ -130,7 +130,7 @@ async def test_partition_delays_connects_and_hides_disconnects(tmp_path: Path) -
 async def test_reset_closes_the_connection_and_the_next_call_reconnects(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         await caller.call("charge", payment="p-1")
         proxy.obey(CUT, CUT)
         waiting = asyncio.ensure_future(caller.call("charge", payment="p-2"))
@@ -144,8 +144,8 @@ async def test_reset_closes_the_connection_and_the_next_call_reconnects(tmp_path
 async def test_refuse_rule_rejects_all_connections(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
-        proxy.obey(LinkRule(LinkFault("a", "b"), refused=True, resets=1))
-        caller = Caller(str(tmp_path / "x1"))
+        proxy.obey(LinkRule(LinkFault("a", "b"), rejects_connections=True, resets=1))
+        caller = RpcClient(str(tmp_path / "x1"))
         with pytest.raises(OutcomeUnknown):
             await caller.call("charge", payment="p-1")
         proxy.obey(LinkRule(LinkFault("a", "b"), resets=1))
@@ -154,7 +154,7 @@ async def test_refuse_rule_rejects_all_connections(tmp_path: Path) -> None:
 
 async def test_unreachable_target_is_reported_to_the_caller(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True):
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         with pytest.raises(OutcomeUnknown):
             await caller.call("charge", payment="p-1")
 
@@ -168,7 +168,7 @@ async def test_malformed_input_closes_the_connection(tmp_path: Path, garbage: by
         assert await reader.read() == b""
         assert proxy.lived.traced == ["proxy.garbage"]
         writer.close()
-        caller = await Caller.connect(str(tmp_path / "x1"))
+        caller = await RpcClient.connect(str(tmp_path / "x1"))
         assert (await caller.call("charge", payment="p-1")).status == OK
 
 

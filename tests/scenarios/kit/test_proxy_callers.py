@@ -54,7 +54,7 @@ class Caller:
         assert self.process.stdout is not None
         return (await self.process.stdout.readline()).decode().strip()
 
-    def say(self, word: str) -> None:
+    def send_to_runner(self, word: str) -> None:
         assert self.process.stdin is not None
         self.process.stdin.write(f"{word}\n".encode())
 
@@ -93,14 +93,14 @@ async def between_members(root: Path) -> AsyncIterator[tuple[RunningProxy, Calle
 async def test_partition_between_two_members_does_not_affect_a_third(tmp_path: Path) -> None:
     async with between_members(tmp_path) as (proxy, one, three):
         for caller in (one, three):
-            caller.say("a")
+            caller.send_to_runner("a")
             assert await caller.hear() == "A"
         proxy.obey_all(LinkRule(LinkFault("kv1", "kv2", cut=True)))
-        one.say("b")
-        three.say("c")
+        one.send_to_runner("b")
+        three.send_to_runner("c")
         assert await three.hear() == "C"
         heard = asyncio.ensure_future(one.hear())
-        three.say("d")
+        three.send_to_runner("d")
         assert await three.hear() == "D"
         assert not heard.done()
         proxy.obey_all()
@@ -110,12 +110,12 @@ async def test_partition_between_two_members_does_not_affect_a_third(tmp_path: P
 async def test_a_reset_tears_down_the_connections_of_one_pair(tmp_path: Path) -> None:
     async with between_members(tmp_path) as (proxy, one, three):
         for caller in (one, three):
-            caller.say("a")
+            caller.send_to_runner("a")
             await caller.hear()
         proxy.obey_all(LinkRule(LinkFault("kv2", "kv3"), resets=1))
-        three.say("b")
+        three.send_to_runner("b")
         assert await three.hear() == ""
-        one.say("b")
+        one.send_to_runner("b")
         assert await one.hear() == "B"
 
 

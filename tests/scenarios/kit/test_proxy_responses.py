@@ -6,7 +6,7 @@ import pytest
 
 from cluster.core.errors import ProtocolError
 from scenarios.card.links import ResponseFault
-from scenarios.kit.calls import IN_FLIGHT_MAX, Answer, Call
+from scenarios.kit.calls import IN_FLIGHT_MAX, Request, Response
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
 
 DROPS = ResponseFault(0, "payment", ("p-1", "p-2"), hits=1)
@@ -18,8 +18,8 @@ def caught(response_faults: ResponseFaults, *calls: tuple[str, str]) -> list[int
     found = []
     for number, (method, payment) in enumerate(calls):
         in_flight = InFlightCalls(response_faults)
-        in_flight.track(Call(number, method, {"payment": payment}))
-        by = in_flight.pop_claim(Answer(number, 200, {}))
+        in_flight.track(Request(number, method, {"payment": payment}))
+        by = in_flight.pop_claim(Response(number, 200, {}))
         found.append(None if by is None else by.fault.step)
     return found
 
@@ -49,29 +49,29 @@ def test_hit_goes_to_the_first_call_not_the_first_response() -> None:
     response_faults.set_faults((DROPS,))
     in_flight = InFlightCalls(response_faults)
     for number in (1, 2):
-        in_flight.track(Call(number, "charge", {"payment": "p-1"}))
-    assert in_flight.pop_claim(Answer(2, 200, {})) is None
-    by = in_flight.pop_claim(Answer(1, 200, {}))
+        in_flight.track(Request(number, "charge", {"payment": "p-1"}))
+    assert in_flight.pop_claim(Response(2, 200, {})) is None
+    by = in_flight.pop_claim(Response(1, 200, {}))
     assert by is not None
     assert by.value == "p-1"
-    assert in_flight.pop_claim(Answer(1, 200, {})) is None
+    assert in_flight.pop_claim(Response(1, 200, {})) is None
 
 
 def test_finished_step_lets_responses_pass() -> None:
     response_faults = ResponseFaults()
     response_faults.set_faults((DROPS,))
     in_flight = InFlightCalls(response_faults)
-    in_flight.track(Call(1, "charge", {"payment": "p-1"}))
+    in_flight.track(Request(1, "charge", {"payment": "p-1"}))
     response_faults.set_faults(())
-    assert in_flight.pop_claim(Answer(1, 200, {})) is None
+    assert in_flight.pop_claim(Response(1, 200, {})) is None
 
 
 def test_numeric_fields_are_compared_as_text() -> None:
     response_faults = ResponseFaults()
     response_faults.set_faults((ResponseFault(0, "order", ("7",), hits=1),))
     in_flight = InFlightCalls(response_faults)
-    in_flight.track(Call(1, "charge", {"order": 7}))
-    assert in_flight.pop_claim(Answer(1, 200, {})) is not None
+    in_flight.track(Request(1, "charge", {"order": 7}))
+    assert in_flight.pop_claim(Response(1, 200, {})) is not None
 
 
 def test_open_calls_are_bounded() -> None:
@@ -79,6 +79,6 @@ def test_open_calls_are_bounded() -> None:
     response_faults.set_faults((ResponseFault(0, "payment", ("p-1",), hits=IN_FLIGHT_MAX + 1),))
     in_flight = InFlightCalls(response_faults)
     for number in range(IN_FLIGHT_MAX):
-        in_flight.track(Call(number, "charge", {"payment": "p-1"}))
+        in_flight.track(Request(number, "charge", {"payment": "p-1"}))
     with pytest.raises(ProtocolError):
-        in_flight.track(Call(IN_FLIGHT_MAX, "charge", {"payment": "p-1"}))
+        in_flight.track(Request(IN_FLIGHT_MAX, "charge", {"payment": "p-1"}))

@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 from typing import Any, cast
 
-from scenarios.kit.calls import CONFLICT, MISMATCH, OK, Caller, serve
+from scenarios.kit.calls import CONFLICT, MISMATCH, OK, RpcClient, serve
 from scenarios.kit.process import Process
 from scenarios.kit.requester import Requester
 from scenarios.records import Records
@@ -42,8 +42,8 @@ async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str
         async with asyncio.TaskGroup() as tasks:
             timeout_ms = SHORT_MS if SILENCE in answers else LONG_MS
             lived = FakeProcess(root, {**ARGS, "timeout_ms": timeout_ms, **args}, tasks)
-            await serve(lived.socket_of("payd"), {"charge": charge}, tasks)
-            await Requester(cast(Process, lived), await Caller.connect(lived.socket_of("payd"))).submit_all()
+            await serve(lived.socket_path("payd"), {"charge": charge}, tasks)
+            await Requester(cast(Process, lived), await RpcClient.connect(lived.socket_path("payd"))).submit_all()
             raise Over
     except* Over:
         pass

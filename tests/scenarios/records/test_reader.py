@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
-from scenarios.records import Pause, Records, RecordsBroken
+from scenarios.records import Pause, Records, RecordsDamaged
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run, write_lines
 
 LEDGER = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
@@ -37,16 +37,16 @@ def test_tampered_ledger_is_rejected(tmp_path: Path, mutate: Callable[[list[byte
     path = run_dir / "ledger" / "payd.jsonl"
     assert len(Records(run_dir).ledger("payd")) == 4
     path.write_bytes(b"".join(mutate(path.read_bytes().splitlines(keepends=True))))
-    with pytest.raises(RecordsBroken) as caught:
+    with pytest.raises(RecordsDamaged) as caught:
         Records(run_dir).ledger("payd")
     assert caught.value.where == f"ledger/{where}"
 
 
 def test_a_missing_ledger_and_a_missing_field_are_broken_records(tmp_path: Path) -> None:
     records = Records(stale_lock_run(tmp_path, LEDGER))
-    with pytest.raises(RecordsBroken, match=r"ledger/other\.jsonl: is missing"):
+    with pytest.raises(RecordsDamaged, match=r"ledger/other\.jsonl: is missing"):
         records.ledger("other")
-    with pytest.raises(RecordsBroken, match=r"ledger/payd\.jsonl:1: has no field 'amount'"):
+    with pytest.raises(RecordsDamaged, match=r"ledger/payd\.jsonl:1: has no field 'amount'"):
         records.ledger("payd")[0]["amount"]
 
 
@@ -54,7 +54,7 @@ def test_process_that_never_started_has_no_records(tmp_path: Path) -> None:
     started = [{"mono_ns": 1, "event": "started", "process": "payd", "pid": 7}]
     write_lines(tmp_path / "supervisor.jsonl", started)
     assert Records(tmp_path).ledger("dump") == []
-    with pytest.raises(RecordsBroken, match=r"ledger/payd\.jsonl: is missing"):
+    with pytest.raises(RecordsDamaged, match=r"ledger/payd\.jsonl: is missing"):
         Records(tmp_path).ledger("payd")
 
 
@@ -82,6 +82,6 @@ def test_unfinished_pause_has_no_end_time(tmp_path: Path) -> None:
 def test_special_or_oversized_file_is_a_broken_record(tmp_path, name, create, cause):
     create(tmp_path / name)
     records = Records(tmp_path)
-    with pytest.raises(RecordsBroken, match=cause) as caught:
-        records.truth() if name == "truth.json" else records.faults()
+    with pytest.raises(RecordsDamaged, match=cause) as caught:
+        records.generated_input() if name == "truth.json" else records.fault_log()
     assert caught.value.where == name

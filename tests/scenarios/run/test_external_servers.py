@@ -11,7 +11,7 @@ from scenarios.card.aliases import standard_value
 from scenarios.card.backends import Backend
 from scenarios.card.faults import Fault
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.run.external_servers import (
     check_external_servers,
     check_servers_can_freeze,
@@ -20,13 +20,13 @@ from scenarios.run.external_servers import (
 )
 
 URLS = {"kv": ("etcd://127.0.0.1:2379",)}
-STALE = load("stale-lock-holder").card
+STALE = load_incident("stale-lock-holder").spec
 RAFT = {**STALE.variant_settings("canonical"), "lock": "raft"}
 
 
 def card_with(fault: Fault) -> IncidentSpec:
     return msgspec.structs.replace(
-        STALE, backend={"kv": Backend(use="x", kind="etcd", count=3)}, fault=(*STALE.fault, fault)
+        STALE, backends={"kv": Backend(use="x", kind="etcd", count=3)}, faults=(*STALE.faults, fault)
     )
 
 
@@ -67,14 +67,14 @@ def test_message_loss_is_rejected_for_a_substitute_program() -> None:
 
 def test_features_of_the_built_in_raft_are_rejected_for_etcd() -> None:
     """etcd supports neither leader lease reads nor policy settings."""
-    card = load("stale-config-read").card
+    card = load_incident("stale-config-read").spec
     serializable = card.variant_settings("broken")
     check_external_servers(card, serializable, {"kv": ("etcd",)})
     leased = {**serializable, "read": "lease"}
     assert why_unusable(card, serializable, {"kv": ("etcd",)}) == why_unusable(card, leased, {}) == ""
     said = "--backend kv: read=lease requires the built-in Raft cluster"
     assert why_unusable(card, leased, {"kv": ("etcd",)}) == said
-    storm = load("election-storm").card
+    storm = load_incident("election-storm").spec
     with pytest.raises(
         UsageError, match="election-storm configures pre_vote, check_quorum, election, spread, heartbeat, which"
     ):
@@ -101,7 +101,8 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> dict[str, ProbeRequest]:
     def answer(questions: dict[str, ProbeRequest]) -> dict[str, ProbeResult]:
         heard.update(questions)
         return {
-            name: ProbeResult(least_ms=2_000 if question.kind == "etcd" else 0) for name, question in questions.items()
+            name: ProbeResult(min_ttl_ms=2_000 if question.kind == "etcd" else 0)
+            for name, question in questions.items()
         }
 
     monkeypatch.setattr("scenarios.run.external_servers.probe_backends", answer)
@@ -138,7 +139,7 @@ def test_all_runs_use_the_largest_scale_and_unused_backends_are_not_probed(asked
     assert probe_external_servers(STALE, urls, map(STALE.variant_settings, ("broken", "canonical")), 1.0) == 2.0
     assert [*asked] == ["kv"]
     probe_external_servers(STALE, urls, [{**STALE.variant_settings("broken"), "lock": "redlock5"}], 1.0)
-    assert asked["redlock"].enough == 3
+    assert asked["redlock"].min_usable == 3
 
 
 def test_failed_probe_is_reported_with_its_reason(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from scenarios.verdict.verdicts import verify
 from scenarios.watch.client import RunSession
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import AS_PLANNED, FREEZE, GO, NO_FAULT, RESUME
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
@@ -20,9 +20,9 @@ SLUG, TTL_S = "stale-lock-holder", 1.0
 
 
 async def test_original_fault_has_the_same_effect_after_a_long_freeze(real_runs: RealRuns) -> None:
-    run = await run_with_answer(real_runs, RunOptions(seed=7, by_hand=True), AS_PLANNED, stands_s=3 * TTL_S)
+    run = await run_with_answer(real_runs, RunOptions(seed=7, is_manual=True), AS_PLANNED, stands_s=3 * TTL_S)
     outcome = outcome_of(run)
-    assert (outcome.verdict, outcome.violations.count, outcome.by_hand) == ("FAIL", 10, ("pause w1",))
+    assert (outcome.verdict, outcome.violations.count, outcome.manual_action_log) == ("FAIL", 10, ("pause w1",))
     assert outcome.run_dir.endswith("-changed")  # so it does not count as the variant's last run
     assert [(fault.do, fault.target, fault.ms) for fault in run.faults] == [("pause", "w1", 2_500.0)]
 
@@ -30,21 +30,21 @@ async def test_original_fault_has_the_same_effect_after_a_long_freeze(real_runs:
 @pytest.mark.exhaustive
 async def test_freeze_alone_causes_no_violation(real_runs: RealRuns) -> None:
     """Locks expire after 1 s. If their clock ran during the freeze, the other worker would acquire all ten."""
-    run = await run_with_answer(real_runs, RunOptions(seed=7, by_hand=True), NO_FAULT, stands_s=3 * TTL_S)
+    run = await run_with_answer(real_runs, RunOptions(seed=7, is_manual=True), NO_FAULT, stands_s=3 * TTL_S)
     outcome = outcome_of(run)
-    assert (outcome.violations.count, outcome.by_hand, run.faults) == (0, (), ())
+    assert (outcome.violations.count, outcome.manual_action_log, run.faults) == (0, (), ())
     assert all(span.state != "paused" for process in run.processes.values() for span in process.spans)
     assert run.workload_elapsed_s < 3 * TTL_S
 
 
 @pytest.mark.exhaustive
 async def test_chosen_fault_can_be_replayed_without_prompting(real_runs: RealRuns) -> None:
-    chosen = await run_with_answer(real_runs, RunOptions(seed=7, by_hand=True), "pause w1 3s")
+    chosen = await run_with_answer(real_runs, RunOptions(seed=7, is_manual=True), "pause w1 3s")
     assert chosen.answers == ("pause w1 3s",)
     for variant, verdict in (("broken", "FAIL"), ("canonical", "PASS")):
-        again = await run_with_answer(real_runs, RunOptions(variant, seed=7, by_hand=True, answers=chosen.answers))
+        again = await run_with_answer(real_runs, RunOptions(variant, seed=7, is_manual=True, answers=chosen.answers))
         outcome = outcome_of(again)
-        assert (outcome.verdict, outcome.by_hand) == (verdict, ("pause w1",))
+        assert (outcome.verdict, outcome.manual_action_log) == (verdict, ("pause w1",))
         assert verify(Path(outcome.run_dir)).verdict == verdict
 
 
@@ -52,23 +52,23 @@ async def test_freezing_a_demo_run_does_not_change_its_outcome(real_runs: RealRu
     """The freeze begins during the planned pause and lasts longer than the pause."""
     run, begun, stood_ns = RunView(), False, 0
     with real_runs.place(SLUG):
-        session = await RunSession.open(RunRequest(SLUG, RunOptions(seed=7, waits=True), str(real_runs.runs)))
+        session = await RunSession.open(RunRequest(SLUG, RunOptions(seed=7, waits_for_go=True), str(real_runs.runs)))
         try:
             async for batch in session.updates():
-                run = fold_all(run, batch)
+                run = apply_updates(run, batch)
                 if run.phase == "waiting" and not begun:
                     begun = bool(session.submit(GO))
                 elif run.faults and not stood_ns:
                     session.submit(FREEZE)
                     stood_ns = 1
-                elif run.stood_ns > 4 * TTL_S * 1e9 and stood_ns == 1:
-                    stood_ns = run.stood_ns
+                elif run.frozen_ns > 4 * TTL_S * 1e9 and stood_ns == 1:
+                    stood_ns = run.frozen_ns
                     session.submit(RESUME)
         finally:
             await session.close()
     outcome = outcome_of(run)
     assert stood_ns > 1
-    assert (outcome.verdict, outcome.violations.count, outcome.by_hand) == ("FAIL", 10, ())
+    assert (outcome.verdict, outcome.violations.count, outcome.manual_action_log) == ("FAIL", 10, ())
     assert outcome.run_dir.endswith("-broken")
     assert run.workload_elapsed_s < 4 * TTL_S
     assert verify(Path(outcome.run_dir)).verdict == "FAIL"

@@ -28,14 +28,14 @@ def test_killed_worker_restarts_and_finishes(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     records = Records(Path(done.stdout))
     lives = [
-        line for line in records.supervisor() if line["process"] == "w1" and line["event"] in ("started", "exited")
+        line for line in records.supervisor_log() if line["process"] == "w1" and line["event"] in ("started", "exited")
     ]
     assert [line["event"] for line in lives[:3]] == ["started", "exited", "started"]
     assert lives[1]["status"] == -signal.SIGKILL
     assert lives[0]["pid"] != lives[2]["pid"]
-    assert [(line["do"], line["phase"]) for line in records.faults()] == [("kill", "landed"), ("kill", "ended")]
+    assert [(line["do"], line["phase"]) for line in records.fault_log()] == [("kill", "landed"), ("kill", "ended")]
     # The killed worker's locks expired, and every order was charged exactly once.
     charged = [line["order"] for line in records.ledger("payd") if line["kind"] == "charged"]
-    assert sorted(charged) == sorted(order["id"] for order in records.truth()["workload"])
+    assert sorted(charged) == sorted(order["id"] for order in records.generated_input()["workload"])
     assert {line["process"] for line in records.trace("w1", "lock.acquired")} == {"w1"}
-    assert records.all_done()
+    assert records.all_clients_finished()

@@ -14,7 +14,7 @@ from cluster.processes.exits import describe_exit
 from cluster.processes.owner import ShutdownResult
 from cluster.processes.zygote import Continued, Report, Stopped
 from scenarios.lines import LineFile
-from scenarios.process_messages import Acting
+from scenarios.process_messages import FailpointFired
 from scenarios.run import processes
 from scenarios.run.processes import Processes
 
@@ -106,7 +106,7 @@ async def test_process_that_sent_a_message_is_past_its_failpoint(run: Run) -> No
     run.processes.expect_self_stop("w1")
     run.processes.resume(())
     await run.settle()
-    run.processes.handle_message("w1", Acting("w1", 0, ""))
+    run.processes.handle_message("w1", FailpointFired("w1", 0, ""))
     run.kernel.signal("w1", signal.SIGSTOP)
     await run.settle()
     assert (run.kernel.runs, [type(report) for report in run.heard]) == (False, [Stopped])

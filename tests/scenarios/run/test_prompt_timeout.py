@@ -46,7 +46,7 @@ async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, m
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.create_clock_page(str(tmp_path / "clock"))
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
-    timeline.processes.started("w1", 1)
+    timeline.processes.on_started("w1", 1)
     processes, told, over = FakeProcesses(), [], asyncio.Event()
 
     def tell(phase: str, **more: Any) -> None:

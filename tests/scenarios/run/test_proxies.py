@@ -11,11 +11,11 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.faults.plan import LinkFault
 from scenarios.card.links import Link, LinkRule
-from scenarios.process_messages import Route, RunnerMessage
-from scenarios.records import Params
-from scenarios.run.proxies import Proxies, prepare
+from scenarios.process_messages import RunnerMessage, SetLinkRules
+from scenarios.records import RunParams
+from scenarios.run.proxies import Proxies, prepare_proxies
 
-PARAMS = Params("slug", "broken", {"far_ms": "40"}, seed=1, scale=2.0)
+PARAMS = RunParams("slug", "broken", {"far_ms": "40"}, seed=1, scale=2.0)
 GROUPS = {"redis": ("redis",), "kv": ("kv1", "kv2"), "mqtt": ("mqtt",)}
 URLS = {
     "redis": ("redis://:secret@127.0.0.1:6379/0",),
@@ -25,7 +25,7 @@ LINKS = (Link("w1", "payd"), Link("w1", "redis", delay_ms="far_ms", jitter_ms=1)
 
 
 def proxies(stack: ExitStack, urls: dict[str, tuple[str, ...]] = URLS) -> Proxies:
-    return prepare(LINKS, PARAMS, GROUPS, urls, Path("/work-dir"), stack)
+    return prepare_proxies(LINKS, PARAMS, GROUPS, urls, Path("/work-dir"), stack)
 
 
 def test_rpc_links_use_a_socket_and_byte_streams_use_a_port() -> None:
@@ -70,7 +70,7 @@ def test_only_the_address_changes_and_only_for_the_links_source() -> None:
 
 def test_link_to_one_server_does_not_affect_the_others() -> None:
     with ExitStack() as stack:
-        found = prepare([Link("w1", "kv2")], PARAMS, GROUPS, URLS, Path("/work-dir"), stack)
+        found = prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, URLS, Path("/work-dir"), stack)
         assert found.names == ("x1",)
         assert found.args("x1")["dst"] == "kv2"
         assert found.urls("w1", URLS)["kv"][0] == URLS["kv"][0]
@@ -78,7 +78,7 @@ def test_link_to_one_server_does_not_affect_the_others() -> None:
         assert found.groups == {"kv": ("kv1", "kv2")}
         one = {"kv": ("etcd://127.0.0.1:1",)}
         with pytest.raises(UsageError, match="kv: this incident has a link to kv2, but the backend has only 1 server"):
-            prepare([Link("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
+            prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
 
 
 def test_external_backend_may_have_more_servers() -> None:
@@ -98,7 +98,7 @@ def test_edge_sends_only_faulty_links_to_the_proxy() -> None:
         injector = proxies(stack).injectors(lambda name, order: sent.append((name, order)))[1]
     cut = LinkRule(LinkFault("redis", "w1", cut=True))
     injector.apply(3, {("redis", "w1"): cut})
-    assert sent == [("x2", Route(3, (cut,)))]
+    assert sent == [("x2", SetLinkRules(3, (cut,)))]
 
 
 def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
@@ -107,7 +107,7 @@ def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
         {"kv": ("http://127.0.0.1:8001", "http://127.0.0.1:8002")},
     )
     with ExitStack() as stack:
-        found = prepare([], PARAMS, GROUPS, urls, Path("/work-dir"), stack, peers)
+        found = prepare_proxies([], PARAMS, GROUPS, urls, Path("/work-dir"), stack, peers)
     assert found.names == ("x-kv1", "x-kv2")
     args = found.args("x-kv2")
     assert (args["target"], args["callers"]) == ("127.0.0.1:8002", {"kv1": "/work-dir/kv/kv1.pid"})

@@ -15,7 +15,7 @@ import pytest
 from cluster.core.errors import UsageError
 from scenarios.card.backends import needed_backends
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.records import Records
 from scenarios.run.external_servers import check_external_servers
 from scenarios.run.runner import run
@@ -49,7 +49,7 @@ REAL: dict[str, Callable[[Path], AbstractContextManager[str]]] = {
 def _reachable(card: IncidentSpec, variant: str) -> bool:
     toggles = card.variant_settings(variant)
     try:
-        check_external_servers(card, toggles, dict.fromkeys(needed_backends(card.backend, toggles), ()))
+        check_external_servers(card, toggles, dict.fromkeys(needed_backends(card.backends, toggles), ()))
     except UsageError:
         return False
     return True
@@ -58,7 +58,10 @@ def _reachable(card: IncidentSpec, variant: str) -> bool:
 def _trials(*, reachable: bool) -> Iterator[object]:
     for card in load_specs():
         for variant in VERDICTS:
-            if needed_backends(card.backend, card.variant_settings(variant)) and _reachable(card, variant) is reachable:
+            if (
+                needed_backends(card.backends, card.variant_settings(variant))
+                and _reachable(card, variant) is reachable
+            ):
                 yield pytest.param(card, variant, id=f"{card.slug}-{variant}")
 
 
@@ -66,7 +69,7 @@ def _trials(*, reachable: bool) -> Iterator[object]:
 def test_verdict_is_the_same_on_an_external_server(card: IncidentSpec, variant: str, tmp_path: Path) -> None:
     with ExitStack() as stack:
         options = []
-        for name, backend in needed_backends(card.backend, card.variant_settings(variant)).items():
+        for name, backend in needed_backends(card.backends, card.variant_settings(variant)).items():
             # One address is enough for a cluster. Independent servers are listed individually.
             count = 1 if backend.kind == "etcd" else backend.count
             folders = [tmp_path / f"{name}{i}" for i in range(count)]
@@ -80,7 +83,7 @@ def test_verdict_is_the_same_on_an_external_server(card: IncidentSpec, variant: 
             "run", card.slug, "--variant", variant, "--seed", "5", *options, "--runs", tmp_path / "runs"
         )
     assert outcome["verdict"] == VERDICTS[variant], outcome
-    assert outcome["violations"]["count"] >= (card.verdict.at_least if variant == "broken" else 0)
+    assert outcome["violations"]["count"] >= (card.verdict.min_violations if variant == "broken" else 0)
     assert all(outcome["coverage"].values())
 
 
@@ -122,7 +125,7 @@ def test_program_can_replace_the_built_in_server(slug: str, backend: str, server
     code, outcome = faultline("run", slug, "--variant", "canonical", "--backend", backend, "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (0, "PASS"), outcome
     assert servers <= {
-        line["process"] for line in Records(Path(outcome["run_dir"])).supervisor() if line["event"] == "started"
+        line["process"] for line in Records(Path(outcome["run_dir"])).supervisor_log() if line["event"] == "started"
     }
 
 
@@ -138,9 +141,11 @@ def test_program_can_replace_the_built_in_server(slug: str, backend: str, server
 def test_etcd_members_are_partitioned_like_built_in_ones(slug: str, variant: str, code: int, tmp_path: Path) -> None:
     got, outcome = faultline("run", slug, "--variant", variant, "--backend", "kv=etcd", "--runs", tmp_path)
     assert (got, outcome["verdict"]) == (code, VERDICTS[variant]), outcome
-    assert outcome["violations"]["count"] >= (load(slug).card.verdict.at_least if variant == "broken" else 0)
+    assert outcome["violations"]["count"] >= (
+        load_incident(slug).spec.verdict.min_violations if variant == "broken" else 0
+    )
     assert all(outcome["coverage"].values())
-    cut = next(line for line in Records(Path(outcome["run_dir"])).faults() if line["do"] == "cut")
+    cut = next(line for line in Records(Path(outcome["run_dir"])).fault_log() if line["do"] == "cut")
     assert {f"x-kv{number}" for number in range(1, 6)} <= {*cut["who"]}
 
 
@@ -156,8 +161,8 @@ def test_real_redis_primary_and_replica_are_partitioned_like_built_in_ones(tmp_p
 def test_faults_on_external_servers_are_rejected_before_the_run(
     card: IncidentSpec, variant: str, tmp_path: Path
 ) -> None:
-    wanted = needed_backends(card.backend, card.variant_settings(variant))
+    wanted = needed_backends(card.backends, card.variant_settings(variant))
     urls = {name: (f"{backend.kind}://127.0.0.1:1",) * backend.count for name, backend in wanted.items()}
     with pytest.raises(UsageError, match=r"requires servers that faultline starts itself|cannot be replaced"):
-        run(load(card.slug), RunOptions(variant, backends=urls), tmp_path)
+        run(load_incident(card.slug), RunOptions(variant, backends=urls), tmp_path)
     assert list(tmp_path.iterdir()) == []

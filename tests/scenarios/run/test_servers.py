@@ -15,11 +15,11 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
 from scenarios.card.backends import Backend
 from scenarios.card.links import LinkRule
-from scenarios.records import Params
-from scenarios.run.servers import PeerLinkInjector, Servers, check_packages, check_urls, prepare
+from scenarios.records import RunParams
+from scenarios.run.servers import PeerLinkInjector, Servers, check_packages, check_urls, prepare_servers
 from tests.cluster.backends.etcd.real import ETCD
 
-PARAMS = Params("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)
+PARAMS = RunParams("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)
 KV = Backend(use="x", kind="etcd", count=3, timers_ms={"election": "$election_ms", "heartbeat": 20})
 BACKENDS = {
     "kv": KV,
@@ -30,7 +30,7 @@ BACKENDS = {
 
 
 def prepared(tmp_path: Path, stack: ExitStack, **backends: Backend) -> Servers:
-    return prepare(backends, PARAMS, {}, tmp_path, lambda process, event, fields: None, stack)
+    return prepare_servers(backends, PARAMS, {}, tmp_path, lambda process, event, fields: None, stack)
 
 
 def test_group_servers_are_numbered_and_selectors_resolve(tmp_path: Path) -> None:
@@ -60,9 +60,9 @@ def test_setting_change_reaches_the_group_that_uses_it(tmp_path: Path) -> None:
         servers = prepared(tmp_path, stack, kv=KV)
         group = servers._groups["kv"]
         assert isinstance(group, RaftGroup)
-        servers.apply_settings({**PARAMS.toggles, "lock": "redis"})
+        servers.apply_settings({**PARAMS.settings, "lock": "redis"})
         assert group._policy.raft.election_min_us == 100_000
-        servers.apply_settings({**PARAMS.toggles, "election_ms": "150"})
+        servers.apply_settings({**PARAMS.settings, "election_ms": "150"})
         assert group._policy.raft.election_min_us == 300_000
 
 
@@ -111,15 +111,17 @@ def test_every_backend_kind_implements_the_module_interface(kind: str) -> None:
 @pytest.mark.skipif(ETCD is None, reason="no etcd on the path")
 def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
     with ExitStack() as stack:
-        card = msgspec.structs.replace(KV, own_only=("lock=lease",))
-        servers = prepare({"kv": card}, PARAMS, {"kv": ("etcd",)}, tmp_path, lambda process, event, fields: None, stack)
+        card = msgspec.structs.replace(KV, builtin_only=("lock=lease",))
+        servers = prepare_servers(
+            {"kv": card}, PARAMS, {"kv": ("etcd",)}, tmp_path, lambda process, event, fields: None, stack
+        )
         assert servers.names == ("kv1", "kv2", "kv3")
         assert [url.partition(":")[0] for url in servers.urls["kv"]] == ["etcd"] * 3
         assert servers.injectors == ()  # their link faults are applied by proxies
         assert [*map(len, servers.peers.values())] == [3]
-        servers.apply_settings({**PARAMS.toggles, "lock": "redis"})
+        servers.apply_settings({**PARAMS.settings, "lock": "redis"})
         with pytest.raises(UsageError, match="lock=lease requires the built-in Raft cluster for backend kv"):
-            servers.apply_settings({**PARAMS.toggles, "lock": "lease"})
+            servers.apply_settings({**PARAMS.settings, "lock": "lease"})
         with pytest.raises(UsageError, match="there is no leader"):
             servers.resolve("kv.leader")
 

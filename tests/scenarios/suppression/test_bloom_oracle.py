@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
 OLD, HIGH_VALUE_URL = "https://site.example/00001", "https://site.example/00203"
@@ -58,7 +58,7 @@ def bloom_run(
 
 
 def judged(run_dir: Path) -> Outcome:
-    return judge(load("bloom-skips-urls"), run_dir, 1.0)
+    return compute_verdict(load_incident("bloom-skips-urls"), run_dir, 1.0)
 
 
 def test_fetching_all_pages_passes_and_hubs_may_repeat(tmp_path: Path) -> None:

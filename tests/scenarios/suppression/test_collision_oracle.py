@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
-INTENTS = load("idempotency-key-collision").play.workload(random.Random(7))
+INTENTS = load_incident("idempotency-key-collision").workload_module.workload(random.Random(7))
 LOST = [f"landlord-{number:02}" for number in (8, 10, 12, 14, 16, 18)]
 
 

@@ -25,12 +25,12 @@ def test_batch_is_the_oldest_unmarked_rows_even_after_a_restart(tmp_path: Path) 
     with closing(Outbox(tmp_path / "db")) as outbox:
         for number in range(7):
             outbox.place(f"order-{number}", BODY, f"e{number}")
-        outbox.mark(outbox.pending(2))
+        outbox.mark_published(outbox.pending(2))
         first = outbox.pending(3)
     with closing(Outbox(tmp_path / "db")) as outbox:
         assert outbox.pending(3) == first
         assert [row.event for row in first] == ["e2", "e3", "e4"]
-        outbox.mark(first)
+        outbox.mark_published(first)
         assert [row.event for row in outbox.pending(3)] == ["e5", "e6"]
 
 
@@ -67,6 +67,6 @@ def test_enabling_deduplication_recognizes_earlier_events(tmp_path: Path) -> Non
 
 def _apply_event(stock: Stock, event: str, *, dedup: bool) -> int | None:
     """Apply an event and return the remaining stock, or None if the event was dropped."""
-    entry = stock.take(event, BODY, "m-1", dedup=dedup)
+    entry = stock.apply_event(event, BODY, "m-1", dedup=dedup)
     assert (entry.kind == "dropped") == (entry.row == 0)
     return entry.line.get("stock")

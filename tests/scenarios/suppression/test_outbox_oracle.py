@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_ending, write_ledger, write_lines
 
 SETTINGS = {
@@ -88,7 +88,7 @@ def outbox_run(
 
 
 def judged(run_dir: Path) -> Outcome:
-    return judge(load("outbox-double-publish"), run_dir, 1.0)
+    return compute_verdict(load_incident("outbox-double-publish"), run_dir, 1.0)
 
 
 def test_six_duplicates_are_reported_with_their_records(tmp_path: Path) -> None:

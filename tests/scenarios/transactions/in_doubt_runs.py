@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from scenarios.records import Judgement, Params, Records
+from scenarios.records import OracleResult, Records, RunParams
 from scenarios.transactions._2pc_in_doubt import oracle
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
@@ -67,9 +67,9 @@ def run_oracle(
     scale: float = 1.0,
     kill_point: str = "all_votes_yes",
     end_ms: float = 20_000,
-) -> Judgement:
+) -> OracleResult:
     """Run the oracle. `reported` maps transfers to the customers' outcomes, and `end_ms` is the end of the run."""
-    params = Params("2pc-in-doubt", "broken", {"protocol": "two-phase", "kill_point": kill_point}, 1, scale)
+    params = RunParams("2pc-in-doubt", "broken", {"protocol": "two-phase", "kill_point": kill_point}, 1, scale)
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
     workload = [{"id": f"t{number}", "source": "A1", "target": "B1", "cents": CENTS} for number in range(1, 10)]
@@ -89,7 +89,7 @@ def run_oracle(
     return oracle.judge(Records(root), params)
 
 
-def rules(judgement: Judgement) -> dict[str, int]:
+def rules(judgement: OracleResult) -> dict[str, int]:
     """Return the violations by rule."""
     result: dict[str, int] = {}
     for evidence in judgement.violations:

@@ -40,14 +40,14 @@ def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> N
 async def test_paused_raft_leader_does_not_delay_decisions_for_long(tmp_path: Path) -> None:
     """After the crashed coordinator's transfers are resolved, the Raft leader pauses beyond the in-doubt limit."""
     session = await RunSession.open(RunRequest(SLUG, RunOptions("canonical", seed=5), str(tmp_path)))
-    run = await watch(session, lambda run: sum(mark.event == "txn.settled" for mark in run.marks) >= IN_DOUBT)
+    run = await watch(session, lambda run: sum(mark.event == "txn.settled" for mark in run.trace_events) >= IN_DOUBT)
     roles = [line for node in ("kv1", "kv2", "kv3") for line in Records(session.run_dir).trace(node, "raft.role")]
     leader = max((line for line in roles if line["role"] == "leader"), key=lambda line: line["mono_ns"])["process"]
     session.submit(f"pause {leader} 3s")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert (run.outcome.verdict, run.outcome.by_hand) == ("PASS", (f"pause {leader}",)), run.outcome
+    assert (run.outcome.verdict, run.outcome.manual_action_log) == ("PASS", (f"pause {leader}",)), run.outcome
 
 
 @needs_etcd

@@ -83,7 +83,11 @@ def test_saga_step_is_applied_once(database: BankDatabase) -> None:
     assert database.step(Prepared("t1", "A1", -30), "take") is None
     assert database.balance("A1") == 70
     assert database.step(Prepared("t2", "A1", -71), "take") is not None
-    assert (database.taken("t1", "take"), database.taken("t2", "take"), database.taken("t3", "take")) == (
+    assert (
+        database.was_step_applied("t1", "take"),
+        database.was_step_applied("t2", "take"),
+        database.was_step_applied("t3", "take"),
+    ) == (
         True,
         False,
         None,

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
-STEPS = load("double-refund").play.workload(random.Random(7))
+STEPS = load_incident("double-refund").workload_module.workload(random.Random(7))
 CRASH_STEPS = (4, 9, 14)  # the service crashes after the refunds of these steps
 
 

@@ -63,7 +63,7 @@ def test_completed_steps_are_compensated_in_reverse_order(refused: str, actions:
 def test_plan_without_compensations_ends_immediately() -> None:
     assert run_saga((Step("flight"), Step("room")), "room") == (
         ["flight", "room"],
-        Saga("s", {}, at=0, phase="undone", version=2),
+        Saga("s", {}, completed_steps=0, phase="undone", version=2),
     )
 
 
@@ -131,15 +131,15 @@ def test_capacity_is_enforced_and_repeats_get_the_same_outcome(tmp_path: Path) -
         assert _book(hotel, "b2") == ("repeated", False)
         assert (hotel.cancel("b1").kind, hotel.cancel("b1").kind) == ("cancelled", "repeated")
         assert _book(hotel, "b1") == ("repeated", False)  # a cancelled booking stays cancelled
-        assert (hotel.taken(), hotel.refused()) == (0, 1)
+        assert (hotel.booked_count(), hotel.rejected_count()) == (0, 1)
 
 
 def test_without_idempotency_each_request_books_again(tmp_path: Path) -> None:
     with closing(Bookings(tmp_path / "db")) as flight:
         assert [_book(flight, "b1", once=False) for _ in range(2)] == [("booked", True)] * 2
-        assert flight.taken() == 2
+        assert flight.booked_count() == 2
         assert flight.cancel("b1").line == {"booking": "b1", "places": [1, 2]}
-        assert flight.taken() == 0
+        assert flight.booked_count() == 0
 
 
 def test_place_is_exclusive_until_cancelled(tmp_path: Path) -> None:

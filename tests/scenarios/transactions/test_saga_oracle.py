@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import Outcome, judge
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import Outcome, compute_verdict
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
 BOOKINGS = [f"booking-{i:02}" for i in range(1, 21)]  # eighteen rooms and two refusals
@@ -91,7 +91,7 @@ def saga_run(
 
 
 def judged(run_dir: Path) -> Outcome:
-    return judge(load("saga-no-compensation"), run_dir, 1.0)
+    return compute_verdict(load_incident("saga-no-compensation"), run_dir, 1.0)
 
 
 def test_rejection_without_a_refund_is_a_violation(tmp_path: Path) -> None:

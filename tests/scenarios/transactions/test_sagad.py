@@ -127,8 +127,8 @@ async def test_without_compensation_there_is_nothing_to_undo(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("saga", "calls", "phase"),
     [
-        (Saga("b1", BOOKING, at=1, version=1), ["hotel"], "done"),
-        (Saga("b1", BOOKING, at=1, phase="undoing", version=2), ["comp"], "undone"),
+        (Saga("b1", BOOKING, completed_steps=1, version=1), ["hotel"], "done"),
+        (Saga("b1", BOOKING, completed_steps=1, phase="undoing", version=2), ["comp"], "undone"),
     ],
 )
 async def test_restarted_orchestrator_resumes_from_the_log(

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster.core.errors import OutcomeUnknown
-from scenarios.kit.calls import Answer
+from scenarios.kit.calls import Response
 from scenarios.kit.ledger import Ledger
 from scenarios.transactions._2pc_in_doubt.bank import Bank
 from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase
@@ -28,11 +28,11 @@ class DirectCaller:
         self._bank = bank
         self.drops_responses = False
 
-    async def call(self, method: str, **args: Any) -> Answer:
+    async def call(self, method: str, **args: Any) -> Response:
         status, body = await getattr(self._bank, method)(args)
         if self.drops_responses:
             raise OutcomeUnknown("no answer")
-        return Answer(0, status, body)
+        return Response(0, status, body)
 
     call_until_answered = call
 

@@ -9,7 +9,7 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec, parse_spec
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.verdict.matrix import Row, build_row, build_table, format_matrix, name_of_run, plan_runs
 
@@ -28,7 +28,7 @@ def row(changed: str, verdict: str, count: int = 0, coverage: dict[str, bool] | 
         variant="broken",
         seed=1,
         scale=1.0,
-        toggles={},
+        settings={},
         verdict=verdict,
         coverage=coverage or {},
         metrics=metrics,
@@ -46,7 +46,7 @@ def all_runs(card: IncidentSpec, verdict: str, count: int, **metrics: int) -> li
 
 
 def test_every_combination_is_run_once() -> None:
-    card = load("one-quorum-stale").card
+    card = load_incident("one-quorum-stale").spec
     table = build_table(card, [])
     assert table is not None
     cells = {(cell.row, cell.column): cell.changed for cell in table.cells}
@@ -57,7 +57,7 @@ def test_every_combination_is_run_once() -> None:
 
 
 def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
-    table = build_table(load("one-quorum-stale").card, [])
+    table = build_table(load_incident("one-quorum-stale").spec, [])
     assert table is not None
     replicas = {"ONE": 1, "QUORUM": 2, "ALL": 3}
     assert all(cell.starred == (replicas[cell.row] + replicas[cell.column] > 3) for cell in table.cells)
@@ -66,11 +66,11 @@ def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
 def test_invalid_combination_is_skipped_with_a_reason() -> None:
     skipped = {settings: why for settings, why in plan_runs(with_matrix("lock", "fencing")).items() if why}
     assert list(skipped) == [("lock=redlock5", "fencing=on")]
-    assert load("stale-lock-holder").card.conflict[0].why in skipped["lock=redlock5", "fencing=on"]
+    assert load_incident("stale-lock-holder").spec.conflicts[0].why in skipped["lock=redlock5", "fencing=on"]
 
 
 def test_spec_without_a_matrix_has_no_combinations() -> None:
-    card = load("stale-lock-holder").card
+    card = load_incident("stale-lock-holder").spec
     assert {len(settings) for settings in plan_runs(card)} == {1}
     assert build_table(card, []) is None
 
@@ -134,6 +134,6 @@ def test_combination_without_a_verdict_shows_the_reason() -> None:
 
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_widest_table_fits_80_columns(card: IncidentSpec) -> None:
-    rows = all_runs(card, "FAIL", 9_999, **dict.fromkeys(card.matrix.figures if card.matrix is not None else (), 9_999))
+    rows = all_runs(card, "FAIL", 9_999, **dict.fromkeys(card.matrix.metrics if card.matrix is not None else (), 9_999))
     skipped = {name_of_run(settings): why for settings, why in plan_runs(card).items() if why}
     assert max(map(len, format_matrix(rows, skipped, build_table(card, rows)).splitlines())) <= 80

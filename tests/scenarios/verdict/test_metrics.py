@@ -22,7 +22,7 @@ def said(at_s: float, source: str, **fields: Any) -> SourceRecord:
 
 
 def alert(measure: str, when: str = "> 0", **fields: Any) -> Alert:
-    made = Alert(name="Paged", measure=measure, when=when, say="{value} of them", **fields)
+    made = Alert(name="Paged", expression=measure, when=when, message="{value} of them", **fields)
     assert [*alert_errors("alert", made, ("payd", "shop", "w1", "w2", "a", "b"))] == []
     return made
 
@@ -83,7 +83,7 @@ def test_metric_value_after_ten_seconds(measure: str, records: list[SourceRecord
 
 
 def test_metric_can_be_relative_to_the_baseline() -> None:
-    watch = AlertEvaluator(alert("count ledger:charged", "< -5", against="quiet"), 0, quiet=4)
+    watch = AlertEvaluator(alert("count ledger:charged", "< -5", against="quiet"), 0, baseline=4)
     for record in CHARGED:
         watch.add(record)
     assert watch.value(10 * NS_PER_S) == -25
@@ -100,7 +100,7 @@ def test_alert_fires_after_its_condition_has_lasted() -> None:
         if look == 20:  # the condition held for less than two seconds
             watch.add(said(2, "history/w1:ok"))
     assert watch.fired is not None
-    assert (watch.fired.at_s, watch.fired.says) == (5.1, "3.1 of them")
+    assert (watch.fired.at_s, watch.fired.message) == (5.1, "3.1 of them")
 
 
 def test_alerts_are_read_from_a_run_directory(tmp_path: Path) -> None:
@@ -114,7 +114,7 @@ def test_alerts_are_read_from_a_run_directory(tmp_path: Path) -> None:
     write_lines(
         root / "phases.jsonl", [{"phase": "running", "mono_ns": NS_PER_S}, {"phase": "ending", "mono_ns": 6 * NS_PER_S}]
     )
-    assert [(one.name, one.at_s, one.says) for one in find_fired_alerts([paged], Records(root))] == [
+    assert [(one.name, one.at_s, one.message) for one in find_fired_alerts([paged], Records(root))] == [
         ("Paged", 3.0, "1 of them")
     ]
     (root / "ledger" / "payd.jsonl").write_text("no record\n")

@@ -9,12 +9,19 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.lines import LineFile, on_lost_record
 from scenarios.records.outcome import Outcome
 from scenarios.run import runner
 from scenarios.verdict.report import compare_pair, format_pair, format_run
-from scenarios.verdict.verdicts import find_counterpart, judge, last_good_pair, raw_line, verify, write_verdict
+from scenarios.verdict.verdicts import (
+    compute_verdict,
+    find_counterpart,
+    last_good_pair,
+    raw_line,
+    verify,
+    write_verdict,
+)
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run, write_ledger, write_lines
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
@@ -22,7 +29,7 @@ CURED = [charged(order, "w2") for order in ORDERS] + [charged(order, "w1", "reje
 
 
 def judged(run_dir: Path, failed: str = "") -> Outcome:
-    return judge(load("stale-lock-holder"), run_dir, 1.0, failed)
+    return compute_verdict(load_incident("stale-lock-holder"), run_dir, 1.0, failed)
 
 
 def test_double_charges_are_violations_with_evidence(tmp_path: Path) -> None:
@@ -97,12 +104,12 @@ def test_malformed_records_give_an_error_with_the_reason(tmp_path: Path) -> None
     history.write_bytes(history.read_bytes().replace(b'"value":{', b'"value":"x","was":{', 1))
     outcome = judged(run_dir)
     assert outcome.verdict == "ERROR"
-    assert "the oracle cannot read the records" in outcome.why
+    assert "the oracle cannot read the records" in outcome.error
 
 
 def test_failed_run_is_an_error_regardless_of_its_records(tmp_path: Path) -> None:
     outcome = judged(stale_lock_run(tmp_path, TWICE), failed="w2 ended with 70")
-    assert (outcome.verdict, outcome.why) == ("ERROR", "w2 ended with 70")
+    assert (outcome.verdict, outcome.error) == ("ERROR", "w2 ended with 70")
 
 
 def sealed(root: Path) -> Path:
@@ -153,7 +160,7 @@ def test_verify_detects_tampering(tmp_path: Path, touch: Callable[[Path], object
     touch(run_dir)
     outcome = verify(run_dir)
     assert outcome.verdict == "ERROR"
-    assert said in outcome.why
+    assert said in outcome.error
 
 
 def test_tampered_records_are_not_passed_to_the_oracle(tmp_path: Path) -> None:
@@ -163,7 +170,7 @@ def test_tampered_records_are_not_passed_to_the_oracle(tmp_path: Path) -> None:
     history.write_bytes(history.read_bytes().replace(b'"value":{', b'"value":"x","was":{', 1))
     outcome = verify(run_dir)
     assert (outcome.verdict, outcome.violations.count, outcome.coverage) == ("ERROR", 0, {})
-    assert outcome.why == "history/w1.jsonl: was modified after the verdict"
+    assert outcome.error == "history/w1.jsonl: was modified after the verdict"
 
 
 def test_an_unfinished_run_cannot_be_verified(tmp_path: Path) -> None:
@@ -175,10 +182,10 @@ def test_unwritable_verdict_is_still_returned_with_a_warning(tmp_path: Path) -> 
     """As on a full disk: the records are complete, but the verdict file cannot be written."""
     made = stale_lock_run(tmp_path / "run", TWICE)
     (made / "verdict.json").mkdir()
-    outcome = runner._compute_and_store_verdict(load("stale-lock-holder"), made, 1.0, "", ())
+    outcome = runner._compute_and_store_verdict(load_incident("stale-lock-holder"), made, 1.0, "", ())
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 2)
-    assert outcome.unwritten == f"cannot write {made}/verdict.json: Is a directory"
-    assert f"  ! {outcome.unwritten}" in format_run(outcome).splitlines()
+    assert outcome.write_error == f"cannot write {made}/verdict.json: Is a directory"
+    assert f"  ! {outcome.write_error}" in format_run(outcome).splitlines()
     assert not (made / ".verdict.json").exists()
 
 
@@ -236,14 +243,14 @@ def test_a_run_is_compared_with_the_other_side_of_its_pair(tmp_path: Path) -> No
 
 def test_a_pair_with_too_few_violations_says_so(tmp_path: Path) -> None:
     """Both verdicts are the expected ones."""
-    card = load("stale-lock-holder").card
+    card = load_incident("stale-lock-holder").spec
     broken = judged(stale_lock_run(tmp_path / "broken", TWICE))
     canonical = judged(stale_lock_run(tmp_path / "canonical", CURED, "on"))
     found = compare_pair(card, broken, canonical)
-    assert (found.good, found.same_faults) == (False, True)
+    assert (found.as_expected, found.same_faults) == (False, True)
     assert format_pair(found).endswith("✗ the broken run had 2 violations; expected at least 10")
     enough = compare_pair(card, replace(broken, violations=replace(broken.violations, count=10)), canonical)
-    assert (enough.good, enough.why) == (True, "")
+    assert (enough.as_expected, enough.why) == (True, "")
 
 
 @pytest.mark.parametrize("name", ["../outside.txt", "link.txt", "{outside}", "a\0b"])

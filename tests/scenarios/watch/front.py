@@ -9,7 +9,7 @@ import asyncio
 import sys
 
 from scenarios.watch.client import RunSession
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 
@@ -18,7 +18,7 @@ async def main() -> None:
     session = await RunSession.open(RunRequest("stale-lock-holder", RunOptions(scale=4.0), sys.argv[1]))
     run, said = RunView(), False
     async for batch in session.updates():
-        run = fold_all(run, batch)
+        run = apply_updates(run, batch)
         if not said and run.processes["w1"].state == "paused":
             said = True
             print(session.pid, flush=True)  # noqa: T201

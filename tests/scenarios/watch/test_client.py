@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.records import Records
 from scenarios.verdict.verdicts import last_runs, verify
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import GO, Clock
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView, describe_window_position
@@ -41,7 +41,7 @@ async def watch(
     """Fold events into the view until `until` holds, and return the view."""
     run = run or RunView()
     async for batch in session.updates():
-        run = fold_all(run, batch)
+        run = apply_updates(run, batch)
         if until(run):
             break
     return run
@@ -53,8 +53,10 @@ def w1_is_paused(run: RunView) -> bool:
 
 def processes_are_up(run: RunView) -> bool:
     """Return whether all processes that start with the run are up."""
-    assert run.opened is not None
-    return all(run.processes[member.name].state == "up" for member in run.opened.processes if not member.late)
+    assert run.description is not None
+    return all(
+        run.processes[member.name].state == "up" for member in run.description.processes if not member.starts_on_event
+    )
 
 
 async def test_live_view_matches_the_records_and_the_stored_verdict(tmp_path: Path) -> None:
@@ -68,27 +70,32 @@ async def test_live_view_matches_the_records_and_the_stored_verdict(tmp_path: Pa
     assert [describe_window_position(run, fault) for fault in run.faults] == ["inside the window"]
     assert verify(session.run_dir).verdict == "FAIL"
     # The run loaded from its files is the same, except for the time and what its processes did after the last message.
-    again = fold_all(RunView(), load_updates(load(SLUG).card, session.run_dir))
-    assert (again.rows, again.counters, again.counts, again.faults) == (run.rows, run.counters, run.counts, run.faults)
+    again = apply_updates(RunView(), load_updates(load_incident(SLUG).spec, session.run_dir))
+    assert (again.rows, again.counters, again.record_counts, again.faults) == (
+        run.rows,
+        run.counters,
+        run.record_counts,
+        run.faults,
+    )
     assert again.outcome == run.outcome
 
 
 @pytest.mark.exhaustive
 async def test_waiting_run_starts_on_go(tmp_path: Path) -> None:
-    session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits=True), str(tmp_path)))
+    session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits_for_go=True), str(tmp_path)))
     run = await watch(session, lambda run: run.phase == "waiting" and processes_are_up(run))
-    assert not run.went_ns
+    assert not run.workload_start_ns
     session.submit(GO)
     run = await watch(session, run=run)
     await session.close()
-    assert run.went_ns
+    assert run.workload_start_ns
     assert run.outcome is not None
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
 
 
 @pytest.mark.exhaustive
 async def test_waiting_run_ends_when_its_client_detaches(tmp_path: Path) -> None:
-    session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits=True), str(tmp_path)))
+    session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits_for_go=True), str(tmp_path)))
     await watch(session, lambda run: run.phase == "waiting")
     await session.close()
     with pytest.raises(ProcessLookupError):
@@ -100,17 +107,17 @@ async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) 
     session = await open_run(tmp_path, without=("faults",))
     await watch(session, lambda run: run.phase == "running")
     session.submit("arm pay.before_charge@w1 pause 2.5s")
-    run = await watch(session, lambda run: run.answer)
-    assert run.answer is not None
-    assert run.answer.text.startswith("armed: ")
-    assert all(value in run.answer.text for value in ("w1", "pay.before_charge", "SIGSTOP", "2.5s"))
+    run = await watch(session, lambda run: run.last_response)
+    assert run.last_response is not None
+    assert run.last_response.text.startswith("armed: ")
+    assert all(value in run.last_response.text for value in ("w1", "pay.before_charge", "SIGSTOP", "2.5s"))
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert run.outcome.by_hand == ("pause w1",)
-    assert run.outcome.why == ""
+    assert run.outcome.manual_action_log == ("pause w1",)
+    assert run.outcome.error == ""
     records = Records(Path(run.outcome.run_dir))
-    (landed,) = [line["mono_ns"] for line in records.faults() if line["phase"] == "landed"]
+    (landed,) = [line["mono_ns"] for line in records.fault_log() if line["phase"] == "landed"]
     said = [line["mono_ns"] for line in records.trace("w1", "pay.before_charge") if line["mono_ns"] <= landed]
     # The process traced the failpoint, and nothing else before the pause took effect.
     assert not [line for line in records.trace("w1") if said[-1] < line["mono_ns"] <= landed]
@@ -125,7 +132,7 @@ async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     run = await watch(session)
     await session.close()
     assert run.outcome is not None
-    assert (run.outcome.verdict, run.outcome.by_hand) == ("FAIL", ("drop_response checkout > payd",))
+    assert (run.outcome.verdict, run.outcome.manual_action_log) == ("FAIL", ("drop_response checkout > payd",))
     assert [(fault.do, fault.hits, bool(fault.ended_ns)) for fault in run.faults if fault.step < 0] == [
         ("drop_response", 2, True)
     ]
@@ -138,7 +145,7 @@ async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: P
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert (run.outcome.verdict, run.outcome.by_hand) == ("PASS", ("set fencing=on",))
+    assert (run.outcome.verdict, run.outcome.manual_action_log) == ("PASS", ("set fencing=on",))
     assert run.counters[1].value == 10
     run_dir = Path(run.outcome.run_dir)
     assert run_dir.name == f"{session.run_dir.name}-changed"
@@ -149,7 +156,7 @@ async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: P
 @pytest.mark.exhaustive
 async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path: Path) -> None:
     session = await open_run(tmp_path, without=("faults",))
-    run = await watch(session, lambda run: run.opens)
+    run = await watch(session, lambda run: run.window_opens_ns)
     session.submit("pause w1 2500ms")
     run = await watch(session, run=run)
     await session.close()
@@ -162,12 +169,14 @@ async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path
 
 async def test_invalid_commands_are_rejected_and_the_run_continues(tmp_path: Path) -> None:
     session = await open_run(tmp_path)
-    run = await watch(session, lambda run: run.went_ns)
+    run = await watch(session, lambda run: run.workload_start_ns)
     for text in ("pause nobody", "set lock redlock5", "transfer w1", "restart payd"):
         request = session.submit(text)
-        run = await watch(session, lambda run, request=request: run.answer and run.answer.request == request, run)
-        assert run.answer is not None
-        assert not run.answer.ok, run.answer
+        run = await watch(
+            session, lambda run, request=request: run.last_response and run.last_response.request == request, run
+        )
+        assert run.last_response is not None
+        assert not run.last_response.ok, run.last_response
     await session.close()
 
 
@@ -179,8 +188,8 @@ async def test_crashed_proxy_restarts(tmp_path: Path) -> None:
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert (run.outcome.why, run.outcome.by_hand) == ("", ("kill x1",))
-    assert run.processes["x1"].lives == 2
+    assert (run.outcome.error, run.outcome.manual_action_log) == ("", ("kill x1",))
+    assert run.processes["x1"].start_count == 2
 
 
 @pytest.mark.exhaustive
@@ -192,7 +201,7 @@ async def test_workers_survive_a_server_crash(tmp_path: Path) -> None:
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert (run.outcome.why, {*run.outcome.by_hand}) == ("", {"kill redis", "kill fraud"})  # both at once
+    assert (run.outcome.error, {*run.outcome.manual_action_log}) == ("", {"kill redis", "kill fraud"})  # both at once
     assert run.outcome.violations.count == 10
 
 
@@ -207,7 +216,7 @@ async def test_externally_stopped_process_is_recorded_in_the_verdict(tmp_path: P
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert run.outcome.by_hand == ("pause redis",)
+    assert run.outcome.manual_action_log == ("pause redis",)
     assert run.outcome.run_dir.endswith("-broken-changed")
     assert [(fault.target, bool(fault.ended_ns)) for fault in run.faults if fault.step < 0] == [("redis", True)]
 
@@ -224,10 +233,10 @@ async def test_command_during_shutdown_is_rejected(tmp_path: Path) -> None:
     session.submit("pause w1")
     run = await watch(session, run=run)
     await session.close()
-    assert run.answer is not None
-    assert (run.answer.ok, run.answer.text) == (False, "the run has finished")
+    assert run.last_response is not None
+    assert (run.last_response.ok, run.last_response.text) == (False, "the run has finished")
     assert run.outcome is not None
-    assert run.outcome.why == "a process did not exit at the end of the run"
+    assert run.outcome.error == "a process did not exit at the end of the run"
 
 
 async def test_invalid_setting_is_rejected_before_the_run_starts(tmp_path: Path) -> None:

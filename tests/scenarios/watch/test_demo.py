@@ -5,16 +5,16 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.demo import Caption, Demo, LargeNumber
-from scenarios.catalog import load
+from scenarios.card.demo import Caption, DemoSpec, HeadlineNumber
+from scenarios.catalog import load_incident
 from scenarios.watch.demo import current_caption, headline_number
-from scenarios.watch.run_view import FaultSeen, RunView
+from scenarios.watch.run_view import ObservedFault, RunView
 from tests.scenarios.watch.test_differences import BROKEN, CANONICAL
 from tests.tui.golden.recorded_runs import incidents_at, load_recorded_runs
 
 
-def _demo() -> Demo:
-    demo = load(load_recorded_runs().slug).card.demo
+def _demo() -> DemoSpec:
+    demo = load_incident(load_recorded_runs().slug).spec.demo
     assert demo is not None
     return demo
 
@@ -26,7 +26,7 @@ def test_captions_follow_the_records() -> None:
         for side in ("broken", "canonical")
     }
     assert said["broken"][:2] == said["canonical"][:2]
-    by_trigger = {sentence.on: sentence.says for sentence in _demo().say}
+    by_trigger = {sentence.on: sentence.text for sentence in _demo().captions}
     assert said["broken"][-1] == by_trigger["counter > 0"].format(number=10)
     assert said["canonical"][-1] == by_trigger["ledger/payd:rejected"]
     assert len({*said["broken"]}) == len(moments)
@@ -39,34 +39,34 @@ def test_no_caption_before_the_run_starts() -> None:
 @pytest.mark.parametrize(
     ("number", "broken", "canonical"),
     [
-        (LargeNumber(title="", column="charges"), 2, 0),
-        (LargeNumber(title="", column="charges", show="sum"), 5, 3),
-        (LargeNumber(title="", column="charges", show="distinct"), 2, 1),
-        (LargeNumber(title="", counter="charged"), 5, 2),
-        (LargeNumber(title="", counter="gone since"), None, None),
+        (HeadlineNumber(title="", column="charges"), 2, 0),
+        (HeadlineNumber(title="", column="charges", show="sum"), 5, 3),
+        (HeadlineNumber(title="", column="charges", show="distinct"), 2, 1),
+        (HeadlineNumber(title="", counter="charged"), 5, 2),
+        (HeadlineNumber(title="", counter="gone since"), None, None),
     ],
 )
-def test_large_number_matches_the_view(number: LargeNumber, broken: int | None, canonical: int | None) -> None:
+def test_large_number_matches_the_view(number: HeadlineNumber, broken: int | None, canonical: int | None) -> None:
     assert (headline_number(BROKEN, number), headline_number(CANONICAL, number)) == (broken, canonical)
 
 
 def test_duration_is_shown_unscaled() -> None:
-    assert BROKEN.opened is not None
+    assert BROKEN.description is not None
     since = replace(BROKEN.counters[1], value="80.2 s")
-    counted = replace(BROKEN, opened=replace(BROKEN.opened, scale=4.0), counters=(BROKEN.counters[0], since))
-    assert headline_number(counted, LargeNumber(title="", counter="charged", seconds=True)) == 20
+    counted = replace(BROKEN, description=replace(BROKEN.description, scale=4.0), counters=(BROKEN.counters[0], since))
+    assert headline_number(counted, HeadlineNumber(title="", counter="charged", seconds=True)) == 20
 
 
 def test_caption_numbers_have_thousands_separators() -> None:
-    demo = Demo(
+    demo = DemoSpec(
         headline="",
         question="",
         right="",
         wrong=(),
-        counter=LargeNumber(title="", counter="charged"),
-        say=(Caption(on="counter > 4", says="{number} and {bad}"),),
+        counter=HeadlineNumber(title="", counter="charged"),
+        captions=(Caption(on="counter > 4", text="{number} and {bad}"),),
     )
-    many = replace(BROKEN, went_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
+    many = replace(BROKEN, workload_start_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
     assert current_caption(many, demo, "") == "4 995 and 0"
     assert current_caption(CANONICAL, demo, "") == ""
 
@@ -79,16 +79,19 @@ def test_each_caption_stays_long_enough_to_read() -> None:
         "after:pause": "it is back",
         "trace:removing": "it is removed",
     }
-    demo = Demo(
+    demo = DemoSpec(
         headline="",
         question="",
         right="",
         wrong=(),
-        counter=LargeNumber(title="", counter=""),
-        say=(*(Caption(on=on, says=says) for on, says in moments.items()), Caption(on="verdict:FAIL", says="gone")),
+        counter=HeadlineNumber(title="", counter=""),
+        captions=(
+            *(Caption(on=on, text=says) for on, says in moments.items()),
+            Caption(on="verdict:FAIL", text="gone"),
+        ),
     )
-    pause = FaultSeen(0, "pause", "db3", "", None, 15 * s, 17 * s)
-    run = RunView(went_ns=10 * s, faults=(pause,), firsts={"trace/db1.jsonl:removing": 16 * s})
+    pause = ObservedFault(0, "pause", "db3", "", None, 15 * s, 17 * s)
+    run = RunView(workload_start_ns=10 * s, faults=(pause,), first_record_ns={"trace/db1.jsonl:removing": 16 * s})
     told = [current_caption(replace(run, now_ns=now_s * s), demo, "") for now_s in (17, 18, 30)]
     assert told == ["it stands still", "it is removed", "it is removed"], (
         "a later line of the card is not taken back by an earlier one"

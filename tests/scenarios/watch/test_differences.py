@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.view import Column, Stage, View
-from scenarios.catalog import load
+from scenarios.card.view import Column, ColumnStage, View
+from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.watch.differences import Change, Row, Texts, Value, bad_in_both_runs, compare_runs, format_cell
 from scenarios.watch.messages import RunDescription
@@ -29,14 +29,14 @@ def _scene(
     opened = RunDescription(
         slug="x",
         variant="",
-        toggles=toggles,
+        settings=toggles,
         seed=1,
         scale=1.0,
         run_dir="",
         duration_s=1.0,
         processes=(),
-        plan=(),
-        hot={},
+        planned_faults=(),
+        live_settings={},
         view=VIEW,
         window=None,
         rows=(),
@@ -48,8 +48,8 @@ def _scene(
         for name, values in rows.items()
     }
     return RunView(
-        opened=opened,
-        toggles=toggles,
+        description=opened,
+        settings=toggles,
         rows=cells,
         counters=tuple(Cell(value, 0) for value in counters),
         outcome=outcome,
@@ -64,18 +64,18 @@ def test_improved_rows_come_first_and_equal_rows_are_merged() -> None:
     found = compare_runs(BROKEN, CANONICAL)
     assert found.columns == ("charges", "refused")
     assert found.rows == (Row(("a", "b"), (Change(Value("2", -1), Value("1")), Change(Value(), Value("1", 1)))),)
-    assert found.of == 3
+    assert found.total_rows == 3
     assert found.settings == {"lock": ("redis", "raft")}
 
 
 def test_fix_is_shown_only_for_a_passing_run() -> None:
-    both = replace(CANONICAL, toggles={"lock": "raft", "ttl": "2"})
-    assert compare_runs(BROKEN, CANONICAL).cure == ("lock",), "nothing else is different"
-    assert compare_runs(BROKEN, both).cure == ()
-    assert compare_runs(BROKEN, both, ("ttl=2",)).cure == ("ttl",)
-    assert compare_runs(BROKEN, both, ("ttl=3",)).cure == ()
+    both = replace(CANONICAL, settings={"lock": "raft", "ttl": "2"})
+    assert compare_runs(BROKEN, CANONICAL).sufficient_settings == ("lock",), "nothing else is different"
+    assert compare_runs(BROKEN, both).sufficient_settings == ()
+    assert compare_runs(BROKEN, both, ("ttl=2",)).sufficient_settings == ("ttl",)
+    assert compare_runs(BROKEN, both, ("ttl=3",)).sufficient_settings == ()
     came_to_nothing = replace(both, outcome=replace(both.outcome, verdict="VACUOUS"))
-    assert compare_runs(BROKEN, came_to_nothing, ("ttl=2",)).cure == ()
+    assert compare_runs(BROKEN, came_to_nothing, ("ttl=2",)).sufficient_settings == ()
 
 
 def test_unaffected_rows_are_omitted_when_others_are_affected() -> None:
@@ -93,7 +93,7 @@ def test_column_is_shown_with_the_column_it_must_equal() -> None:
     sides = (
         replace(
             run,
-            opened=replace(run.opened, view=replace(VIEW, column=reads, counter=())),
+            description=replace(run.description, view=replace(VIEW, column=reads, counter=())),
             rows={"k": {0: Cell(europe, 0), 1: Cell("u", 0)}},
         )
         for run, europe in ((BROKEN, "e"), (CANONICAL, "u"))
@@ -104,11 +104,11 @@ def test_column_is_shown_with_the_column_it_must_equal() -> None:
 
 
 def test_key_collision_shows_confirmed_and_charged_payments() -> None:
-    view = load("idempotency-key-collision").card.view
+    view = load_incident("idempotency-key-collision").spec.view
     sides = (
         replace(
             run,
-            opened=replace(run.opened, view=view),
+            description=replace(run.description, view=view),
             counters=(),
             rows={"u-01": {i: Cell(value, 0) for i, value in enumerate(values)}},
         )
@@ -145,7 +145,7 @@ def test_column_that_is_worse_in_any_row_is_not_deciding() -> None:
 
 def test_passing_run_has_no_values_marked_bad() -> None:
     few = replace(CANONICAL, outcome=replace(CANONICAL.outcome, violations=Violations(3, {}, ())))
-    assert compare_runs(BROKEN, few).totals["violations"].canonical == Value("3")
+    assert compare_runs(BROKEN, few).totals["violations"].fixed == Value("3")
 
 
 def test_values_bad_in_both_runs_are_attributed_to_the_fault() -> None:
@@ -178,7 +178,7 @@ def test_diverged_texts_are_shown_with_the_typed_input() -> None:
         rows = {
             name: {0: Cell(text, 0), 1: Cell(alice if name == "alice" else "night", 0)} for name, text in texts.items()
         }
-        return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=())
+        return replace(run, description=replace(run.description, view=view), rows=rows, counters=())
 
     assert compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == Texts(
         {"alice": "GOOD", "bob": "night"}, torn, whole
@@ -198,9 +198,10 @@ def test_violated_rules_have_descriptions() -> None:
     assert list(rules) == ["paid twice", "lost write"]
     assert rules["paid twice"] == Change(Value("3", -1), Value("0"))
     named = replace(
-        broken, opened=replace(broken.opened, view=replace(VIEW, rules={"lost_write": "writes that are gone"}))
+        broken,
+        description=replace(broken.description, view=replace(VIEW, rules={"lost_write": "writes that are gone"})),
     )
-    assert compare_runs(named, CANONICAL).rule_words == {"lost write": "writes that are gone"}
+    assert compare_runs(named, CANONICAL).rule_names == {"lost write": "writes that are gone"}
 
 
 def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
@@ -216,9 +217,13 @@ def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
 def test_state_that_is_worse_in_the_fixed_run_or_missing_is_not_a_total(
     before: str, after: str, told: list[str]
 ) -> None:
-    sent_on = Column(title="sent on", bad="!= 0 %", stage=(Stage(of="trace:redirects", says="{percent} %"),))
+    sent_on = Column(title="sent on", bad="!= 0 %", stage=(ColumnStage(of="trace:redirects", text="{percent} %"),))
     broken, canonical = (
-        replace(run, opened=replace(run.opened, view=replace(VIEW, counter=(sent_on,))), counters=(Cell(value, 0),))
+        replace(
+            run,
+            description=replace(run.description, view=replace(VIEW, counter=(sent_on,))),
+            counters=(Cell(value, 0),),
+        )
         for run, value in ((BROKEN, before), (CANONICAL, after))
     )
     assert [title for title in compare_runs(broken, canonical).totals if title != "violations"] == told

@@ -11,53 +11,53 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from scenarios.card.view import Column, Window
-from scenarios.catalog import load
-from scenarios.records import Params
+from scenarios.catalog import load_incident
+from scenarios.records import RunParams
 from scenarios.watch.description import describe_run, load_updates
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunUpdate
 from scenarios.watch.run_view import (
-    BEAT_NS,
-    BEATS_MAX,
-    MARKS_MAX,
     ROWS_MAX,
+    TIMELINE_SLOT_NS,
+    TIMELINE_SLOTS_MAX,
+    TRACE_EVENTS_MAX,
     WORDS_CHARS_MAX,
-    FaultSeen,
+    ObservedFault,
     RunView,
     describe_window_position,
     windows_of,
 )
 from tests.scenarios.run_dirs import ORDERS, TOGGLES, charged, stale_lock_run
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 OPENED = describe_run(
-    CARD, Params(CARD.slug, "broken", TOGGLES, 1), Path("/runs/r"), [{"id": order} for order in ORDERS]
+    CARD, RunParams(CARD.slug, "broken", TOGGLES, 1), Path("/runs/r"), [{"id": order} for order in ORDERS]
 )
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
 
 def run_of(*news: RunUpdate) -> RunView:
-    return fold_all(RunView(), (OPENED, *news))
+    return apply_updates(RunView(), (OPENED, *news))
 
 
 def test_finished_run_is_loaded_from_its_files(tmp_path: Path) -> None:
-    run = fold_all(RunView(), load_updates(CARD, stale_lock_run(tmp_path, TWICE)))
+    run = apply_updates(RunView(), load_updates(CARD, stale_lock_run(tmp_path, TWICE)))
     assert {
         row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
     } == {order: {"lock": "w2", "token": None, "charged by": "w1", "charges": 2} for order in ORDERS}
     assert [cell.value for cell in run.counters] == [4, 0]
-    assert run.counts["ledger/payd.jsonl:charged"] == 4
+    assert run.record_counts["ledger/payd.jsonl:charged"] == 4
     assert [span.state for span in run.processes["w1"].spans] == ["paused", "up"]
     assert run.outcome is None
 
 
 def test_finished_run_omits_processes_disabled_by_its_settings(tmp_path: Path) -> None:
     more = [
-        msgspec.structs.replace(CARD.proc[0], name=name, when=when)
+        msgspec.structs.replace(CARD.processes[0], name=name, when=when)
         for name, when in (("m1", "lock=redis"), ("m2", "lock=raft"))
     ]
-    card = msgspec.structs.replace(CARD, proc=(*CARD.proc, *more))
-    run = fold_all(RunView(), load_updates(card, stale_lock_run(tmp_path, TWICE)))
+    card = msgspec.structs.replace(CARD, processes=(*CARD.processes, *more))
+    run = apply_updates(RunView(), load_updates(card, stale_lock_run(tmp_path, TWICE)))
     assert {"m1", "m2"} & {*run.processes} == {"m1"}
 
 
@@ -90,14 +90,14 @@ def test_files_can_arrive_in_any_order(order: list[int], batch: int) -> None:
     news = [RecordLines(LINES[place][0], 1, (queues[LINES[place][0]].pop(0),)) for place in order]
     run = run_of()
     for first in range(0, len(news), batch):
-        run = fold_all(run, news[first : first + batch])
+        run = apply_updates(run, news[first : first + batch])
     assert run == run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
 
 
 def test_fold_does_not_mutate_the_previous_view() -> None:
     before = run_of(RecordLines("ledger/payd.jsonl", 1, (LINES[-1][1],)))
     kept = msgspec.msgpack.encode(before)
-    fold_all(before, [RecordLines("ledger/payd.jsonl", 2, (LINES[-1][1],))])
+    apply_updates(before, [RecordLines("ledger/payd.jsonl", 2, (LINES[-1][1],))])
     assert msgspec.msgpack.encode(before) == kept
 
 
@@ -113,7 +113,7 @@ def test_fold_does_not_mutate_the_previous_view() -> None:
 def test_fault_position_relative_to_the_window(landed_ns: int, said: str) -> None:
     run = run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
     assert windows_of(run) == [(30, 210)]
-    fault = FaultSeen(-1, "pause", "w1", "hand", None, landed_ns)
+    fault = ObservedFault(-1, "pause", "w1", "hand", None, landed_ns)
     assert describe_window_position(run, fault) == said
     assert describe_window_position(run, msgspec.structs.replace(fault, target="w2")) == ""
     assert describe_window_position(run_of(), fault) == "before the window"
@@ -122,17 +122,17 @@ def test_fault_position_relative_to_the_window(landed_ns: int, said: str) -> Non
 def test_manual_setting_change_updates_the_current_settings() -> None:
     line = {"mono_ns": 9, "phase": "landed", "step": -1, "do": "set", "target": "fencing=on", "on": "hand", "ms": None}
     run = run_of(RecordLines("faults.jsonl", 1, (line,)), CommandResponse(3, False, "no"), Clock(50, 4))
-    assert run.toggles["fencing"] == "on"
-    assert run.opened is not None
-    assert run.opened.toggles["fencing"] == "off"
-    assert (run.answer.request, run.now_ns, run.behind) == (3, 50, 4)  # type: ignore[union-attr]
+    assert run.settings["fencing"] == "on"
+    assert run.description is not None
+    assert run.description.settings["fencing"] == "off"
+    assert (run.last_response.request, run.now_ns, run.unsent_bytes) == (3, 50, 4)  # type: ignore[union-attr]
 
 
 def test_faults_of_one_step_end_in_order() -> None:
     base = {"step": 1, "do": "kill", "target": "r", "on": "trace:x@r", "ms": 5.0}
     phases = [("landed", 1), ("ended", 2), ("landed", 3)]
     run = run_of(RecordLines("faults.jsonl", 1, tuple({**base, "phase": phase, "mono_ns": at} for phase, at in phases)))
-    assert [(fault.landed_ns, fault.ended_ns) for fault in run.faults] == [(1, 2), (3, 0)]
+    assert [(fault.started_ns, fault.ended_ns) for fault in run.faults] == [(1, 2), (3, 0)]
 
 
 @pytest.mark.parametrize(
@@ -150,7 +150,7 @@ def test_hits_of_an_armed_fault_are_counted_on_that_fault() -> None:
     (fault,) = run_of(
         RecordLines("faults.jsonl", 1, tuple({**base, "phase": phase, "mono_ns": at} for phase, at in phases))
     ).faults
-    assert (fault.landed_ns, fault.ended_ns, fault.hits) == (1, 4, 2)
+    assert (fault.started_ns, fault.ended_ns, fault.hits) == (1, 4, 2)
 
 
 def test_outcome_without_a_row_uses_the_row_of_its_request() -> None:
@@ -161,53 +161,57 @@ def test_outcome_without_a_row_uses_the_row_of_its_request() -> None:
         {"index": 1, "time": 2, "type": "info", "value": {"error": "no answer"}},
         {"index": 9, "time": 3, "type": "info", "value": {"error": "of nobody"}},
     )
-    run = fold_all(RunView(), (msgspec.structs.replace(OPENED, view=view), RecordLines("history/w1.jsonl", 1, lines)))
+    run = apply_updates(
+        RunView(), (msgspec.structs.replace(OPENED, view=view), RecordLines("history/w1.jsonl", 1, lines))
+    )
     assert {row: {i: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()} == {
         "order-1": {},
         "order-2": {0: 1},
     }
-    assert not any(run.asked.values())
+    assert not any(run.open_requests.values())
 
 
 def test_rows_beyond_the_limit_are_counted() -> None:
     lines = tuple(
-        {"mono_ns": i * BEAT_NS, "kind": "charged", "order": f"o{i}", "caller": "w1"} for i in range(ROWS_MAX + 5)
+        {"mono_ns": i * TIMELINE_SLOT_NS, "kind": "charged", "order": f"o{i}", "caller": "w1"}
+        for i in range(ROWS_MAX + 5)
     )
     run = run_of(RecordLines("ledger/payd.jsonl", 1, lines))
     assert len(run.rows) == ROWS_MAX
-    assert run.rows_left_out >= 5
-    assert run.counts["ledger/payd.jsonl:charged"] == ROWS_MAX + 5
+    assert run.omitted_rows >= 5
+    assert run.record_counts["ledger/payd.jsonl:charged"] == ROWS_MAX + 5
 
 
 def test_lane_keeps_its_newest_activity() -> None:
     lines = tuple(
-        {"mono_ns": i * BEAT_NS, "kind": "charged", "order": "o", "caller": "w1"} for i in range(BEATS_MAX + 5)
+        {"mono_ns": i * TIMELINE_SLOT_NS, "kind": "charged", "order": "o", "caller": "w1"}
+        for i in range(TIMELINE_SLOTS_MAX + 5)
     )
-    (beats,) = run_of(RecordLines("ledger/payd.jsonl", 1, lines)).beats.values()
-    assert (beats[0], beats[-1], len(beats)) == (5, BEATS_MAX + 4, BEATS_MAX)
+    (beats,) = run_of(RecordLines("ledger/payd.jsonl", 1, lines)).timeline_slots.values()
+    assert (beats[0], beats[-1], len(beats)) == (5, TIMELINE_SLOTS_MAX + 4, TIMELINE_SLOTS_MAX)
 
 
 @pytest.mark.parametrize("openings_first", [True, False])
 def test_window_can_open_repeatedly(openings_first: bool) -> None:
     acquired = tuple(
-        {"mono_ns": 30 + 100 * i, "process": "w1", "event": "worker.holds_all"} for i in range(MARKS_MAX + 5)
+        {"mono_ns": 30 + 100 * i, "process": "w1", "event": "worker.holds_all"} for i in range(TRACE_EVENTS_MAX + 5)
     )
-    sent = tuple({"index": i, "time": 60 + 100 * i, "type": "invoke", "value": {}} for i in range(MARKS_MAX + 5))
+    sent = tuple({"index": i, "time": 60 + 100 * i, "type": "invoke", "value": {}} for i in range(TRACE_EVENTS_MAX + 5))
     news = [
         RecordLines("trace/w1.jsonl", 1, acquired),
         *(RecordLines("history/w1.jsonl", 1 + i, (line,)) for i, line in enumerate(sent)),
     ]
     run = run_of(*(news if openings_first else [*news[1:], news[0]]))
-    assert windows_of(run) == [(30 + 100 * i, 60 + 100 * i) for i in range(MARKS_MAX)]
-    third = FaultSeen(-1, "pause", "w1", "hand", None, 240)
+    assert windows_of(run) == [(30 + 100 * i, 60 + 100 * i) for i in range(TRACE_EVENTS_MAX)]
+    third = ObservedFault(-1, "pause", "w1", "hand", None, 240)
     assert describe_window_position(run, third) == "inside the window"
-    assert describe_window_position(run, msgspec.structs.replace(third, landed_ns=270)) == "0 ms after the window"
+    assert describe_window_position(run, msgspec.structs.replace(third, started_ns=270)) == "0 ms after the window"
 
 
 def test_another_process_can_open_and_close_a_window() -> None:
     window = Window("coord", "ledger/hotel:refused", "ledger/payd:refunded", "")
     refused, refunded = ({"mono_ns": at, "kind": kind} for at, kind in ((40, "refused"), (90, "refunded")))
-    run = fold_all(
+    run = apply_updates(
         RunView(),
         [
             msgspec.structs.replace(OPENED, window=window),
@@ -226,9 +230,9 @@ def test_incomplete_records_are_skipped() -> None:
 
 def test_cell_is_cleared_only_by_its_matching_record() -> None:
     """A transfer holds an account until it commits or aborts. The end of another transfer does not clear the cell."""
-    card = load("2pc-in-doubt").card
+    card = load_incident("2pc-in-doubt").spec
     first = describe_run(
-        card, Params(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
+        card, RunParams(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
     )
     place = [column.title for column in card.view.column].index("locked by")
     lines = [
@@ -241,14 +245,14 @@ def test_cell_is_cleared_only_by_its_matching_record() -> None:
         {"kind": "aborted", "account": "A4", "txn": "t4"},
     ]
     told = [RecordLines("ledger/banka.jsonl", i + 1, ({"mono_ns": i, **line},)) for i, line in enumerate(lines)]
-    run = fold_all(RunView(), (first, *told))
+    run = apply_updates(RunView(), (first, *told))
     assert {name: (cells[place].value, cells[place].at_ns) for name, cells in run.rows.items()} == {
         "A1": ("t3", 4),
         "A2": ("t2", 1),
         "A4": (None, 6),
     }
     assert (
-        fold_all(
+        apply_updates(
             RunView(),
             (
                 first,
@@ -261,18 +265,18 @@ def test_cell_is_cleared_only_by_its_matching_record() -> None:
 
 def test_newest_stage_wins_regardless_of_file_order() -> None:
     """Each stage is in its own file, so the arrival order is undefined."""
-    card = load("seed-bootstrap").card
+    card = load_incident("seed-bootstrap").spec
     first = describe_run(
-        card, Params(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
+        card, RunParams(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
     )
     asks = {"mono_ns": 1, "event": "store.shadow", "process": "db2", "asks": ["db1", "db4"]}
     told = [
         RecordLines("trace/db2.jsonl", 1, (asks,)),
         RecordLines("trace/db9.jsonl", 1, ({"mono_ns": 2, "event": "store.up", "process": "db2"},)),
     ]
-    assert fold_all(RunView(), (first, told[0])).rows["db2"][0].value == "trying db1 db4"
+    assert apply_updates(RunView(), (first, told[0])).rows["db2"][0].value == "trying db1 db4"
     for order in (told, told[::-1]):
-        assert fold_all(RunView(), (first, *order)).rows["db2"][0].value == "serving"
+        assert apply_updates(RunView(), (first, *order)).rows["db2"][0].value == "serving"
 
 
 @pytest.mark.parametrize(
@@ -291,7 +295,7 @@ def test_malformed_record_does_not_prevent_loading(tmp_path: Path, file: str, li
     path.parent.mkdir(exist_ok=True)
     with path.open("a") as records:
         records.write(line + "\n")
-    assert [cell.value for cell in fold_all(RunView(), load_updates(CARD, run)).counters] == [4, 0]
+    assert [cell.value for cell in apply_updates(RunView(), load_updates(CARD, run)).counters] == [4, 0]
 
 
 def test_words_column_appends_and_keeps_the_first_words() -> None:
@@ -299,7 +303,7 @@ def test_words_column_appends_and_keeps_the_first_words() -> None:
     first = msgspec.structs.replace(OPENED, view=msgspec.structs.replace(OPENED.view, rows="process", column=(typed,)))
     lines = [{"time": i, "type": "invoke", "process": "w1", "value": {"word": f"word{i}"}} for i in range(100)]
     shown = (
-        fold_all(RunView(), (first, *(RecordLines("history/w1.jsonl", 1, (line,)) for line in lines)))
+        apply_updates(RunView(), (first, *(RecordLines("history/w1.jsonl", 1, (line,)) for line in lines)))
         .rows["w1"][0]
         .value
     )
@@ -314,5 +318,7 @@ def test_repeats_column_counts_only_values_seen_before() -> None:
     lines = tuple(
         {"mono_ns": n, "kind": "charged", "order": ORDERS[0], "caller": caller} for n, caller in enumerate(callers)
     )
-    run = fold_all(RunView(), [msgspec.structs.replace(OPENED, view=view), RecordLines("ledger/payd.jsonl", 1, lines)])
+    run = apply_updates(
+        RunView(), [msgspec.structs.replace(OPENED, view=view), RecordLines("ledger/payd.jsonl", 1, lines)]
+    )
     assert run.rows[ORDERS[0]][0].value == 2

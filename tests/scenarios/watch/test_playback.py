@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.playback import Playback
 from scenarios.watch.run_view import RunView
 from tests.tui.golden.recorded_runs import load_recorded_runs
@@ -15,20 +15,20 @@ STEP_NS = 100_000_000
 def test_playback_ends_with_the_same_view_as_the_live_run() -> None:
     for news in load_recorded_runs().news.values():
         playback, run, steps = Playback(news), RunView(), 0
-        at_ns = playback.went_ns - 1
-        while not playback.over:
+        at_ns = playback.workload_start_ns - 1
+        while not playback.is_over:
             before = run.now_ns
-            run = fold_all(run, playback.advance_to(at_ns))
+            run = apply_updates(run, playback.advance_to(at_ns))
             assert run.now_ns >= before
-            assert run.outcome is None or playback.over
+            assert run.outcome is None or playback.is_over
             at_ns, steps = at_ns + STEP_NS, steps + 1
-        whole = fold_all(RunView(), news)
+        whole = apply_updates(RunView(), news)
         assert steps > 20
-        assert replace(run, now_ns=0, asked={}) == replace(whole, now_ns=0, asked={})
+        assert replace(run, now_ns=0, open_requests={}) == replace(whole, now_ns=0, open_requests={})
 
 
 def test_records_are_not_delivered_twice() -> None:
     playback = Playback(load_recorded_runs().news["broken"])
-    first, second = playback.advance_to(playback.went_ns), playback.advance_to(playback.went_ns)
+    first, second = playback.advance_to(playback.workload_start_ns), playback.advance_to(playback.workload_start_ns)
     assert len(first) > 2
     assert len(second) == 1

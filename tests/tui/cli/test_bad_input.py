@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from cluster.session.recording_format import MAGIC
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.debrief import render_postmortem
 from scenarios.drill.scoring import Remark
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
@@ -122,7 +122,7 @@ def test_oversized_drill_script_exits_2(tmp_path, capsys, script):
 
 @pytest.mark.parametrize(("script", "warned"), [("", True), ("# comment\n\n", True), ("at 1 take", False)])
 def test_empty_drill_script_gives_a_warning(tmp_path, capsys, monkeypatch, script, warned):
-    monkeypatch.setattr("tui.cli.drill._drill_in_lines", lambda *args, **options: GOOD)
+    monkeypatch.setattr("tui.cli.drill._run_text_drill", lambda *args, **options: GOOD)
     (tmp_path / "script.txt").write_text(script)
     assert run(["drill", "stale-lock-holder", "--script", str(tmp_path / "script.txt")]) == GOOD
     assert ("script.txt: the drill script has no commands" in capsys.readouterr().err) is warned
@@ -163,21 +163,21 @@ def drill_with_text(text):
     """Build a drill that has `text` in every field that its reports display."""
     saved = drill(20_000)
     log = saved.log
-    deeds = [replace(done, deed=replace(done.deed, what=text), effect=text) for done in log.deeds]
-    deeds.append(replace(deeds[0], deed=replace(deeds[0].deed, verb="note")))
+    deeds = [replace(done, action=replace(done.action, argument=text), result=text) for done in log.actions]
+    deeds.append(replace(deeds[0], action=replace(deeds[0].action, verb="note")))
     log = replace(
         log,
-        plan=replace(log.plan, right=text),
-        deeds=tuple(deeds),
-        alerts=tuple(replace(alert, name=text, says=text) for alert in log.alerts),
+        plan=replace(log.plan, root_cause=text),
+        actions=tuple(deeds),
+        alerts=tuple(replace(alert, name=text, message=text) for alert in log.alerts),
         remarks=(Remark(1.0, text, text),),
     )
-    return replace(saved, log=log, score=replace(saved.score, diagnosis=text, right=False))
+    return replace(saved, log=log, score=replace(saved.score, diagnosis=text, is_diagnosis_correct=False))
 
 
 def spec_with_text(text):
-    card = load("stale-lock-holder").card
-    texts = replace(card.drill, lesson=text, telltale=text, right_actions=(text,))
+    card = load_incident("stale-lock-holder").spec
+    texts = replace(card.drill, lesson=text, key_evidence=text, fixing_actions=(text,))
     return replace(card, scenario=replace(card.scenario, title=text), drill=texts)
 
 

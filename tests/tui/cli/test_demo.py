@@ -9,8 +9,8 @@ from typing import ClassVar
 
 import pytest
 
-from scenarios.catalog import load
-from scenarios.records import Params
+from scenarios.catalog import load_incident
+from scenarios.records import RunParams
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import GO, RecordLines, RunFinished, RunUpdate
@@ -27,7 +27,7 @@ def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixtur
     assert hint.startswith("Incidents not recorded: 2 of 2. Use --rehearse")
     assert [line.split()[:2] for line in lines[::2]] == [["0:00", "stale-lock-holder"], ["4:30", "election-storm"]]
     assert all(line.endswith("not run yet") for line in lines[::2])
-    demo = load("stale-lock-holder").card.demo
+    demo = load_incident("stale-lock-holder").spec.demo
     assert demo is not None
     assert lines[1].strip() == demo.headline
 
@@ -77,14 +77,14 @@ class Acted:
 
     async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         slug, variant = self._request.slug, self._request.options.variant
-        card = load(slug).card
+        card = load_incident(slug).spec
         yield (
-            describe_run(card, Params(slug, variant, card.variant_settings(variant), 1, 1.0), Path("now"), []),
+            describe_run(card, RunParams(slug, variant, card.variant_settings(variant), 1, 1.0), Path("now"), []),
             _phase("waiting"),
         )
         await self._told_to_go.wait()
         verdict = self.ends.get(slug, "PASS" if variant == "canonical" else "FAIL")
-        violations = Violations(card.verdict.at_least if verdict == "FAIL" else 0, {}, ())
+        violations = Violations(card.verdict.min_violations if verdict == "FAIL" else 0, {}, ())
         yield (
             _phase("running"),
             RunFinished(

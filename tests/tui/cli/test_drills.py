@@ -12,7 +12,7 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from scenarios.drill.history import CHECKPOINT_NAME, DAY_S, FORMAT, Checkpoint, ResumeState, SavedDrill, save, write
 from scenarios.drill.scoring import Remark, score_drill
 from tests.scenarios.drill.test_history import drill
@@ -159,7 +159,7 @@ def test_invalid_arguments_are_a_one_line_error(
 
 def test_report_shows_each_change_with_its_isolated_effect() -> None:
     """One effect comes from the surrounding batches, the other from `matrix --save`."""
-    card = load("stale-lock-holder").card
+    card = load_incident("stale-lock-holder").spec
     played = log("..✖✖✖✖", (24, "set", "ttl_ms=2000"))
     one = SavedDrill(FORMAT, 0.0, True, played, score_drill(played, card.drill))
     assert "  changed    ttl_ms=2000: 10 → 10 violations (no effect)\n" in format_drill_report(card, one)

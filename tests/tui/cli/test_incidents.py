@@ -8,20 +8,20 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import load
-from scenarios.seed_rows import rows
-from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.catalog import load_incident
+from scenarios.seed_rows import load_report_rows
+from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION
-from tui.cli.incident_options import runs_dir
+from tui.cli.incident_options import ensure_runs_dir
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
 
 def sealed(root: Path, *, late: bool = True) -> Path:
     run_dir = stale_lock_run(root, TWICE, late=late)
-    write_verdict(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
+    write_verdict(run_dir, compute_verdict(load_incident("stale-lock-holder"), run_dir, 1.0))
     return run_dir
 
 
@@ -40,7 +40,9 @@ def test_the_list_has_the_last_verdicts(tmp_path: Path, capsys: pytest.CaptureFi
 def test_failed_run_does_not_hide_the_last_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     sealed(tmp_path / "20250101-000000.000-stale-lock-holder-broken")
     spoilt = stale_lock_run(tmp_path / "20260101-000000.000-stale-lock-holder-broken", TWICE)
-    write_verdict(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
+    write_verdict(
+        spoilt, compute_verdict(load_incident("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s")
+    )
     only = tmp_path / "20260101-000000.001-stale-lock-holder-canonical"
     only.mkdir()
     (only / "verdict.json").write_text("{")  # not even a verdict
@@ -57,7 +59,9 @@ def test_failed_run_does_not_hide_the_last_verdict(tmp_path: Path, capsys: pytes
 
 def test_newer_verdict_clears_the_error_note(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     spoilt = stale_lock_run(tmp_path / "20250101-000000.000-stale-lock-holder-broken", TWICE)
-    write_verdict(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
+    write_verdict(
+        spoilt, compute_verdict(load_incident("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s")
+    )
     sealed(tmp_path / "20260101-000000.000-stale-lock-holder-broken", late=False)
     assert run(["incidents", "--json", "--runs", str(tmp_path)]) == GOOD
     (found,) = [entry for entry in json.loads(capsys.readouterr().out) if entry["slug"] == "stale-lock-holder"]
@@ -69,7 +73,7 @@ def test_list_includes_every_reported_incident(tmp_path: Path, capsys: pytest.Ca
     found = json.loads(capsys.readouterr().out)
     assert [entry["n"] for entry in found] == list(range(1, 25))
     assert {entry["slug"]: entry["last"] for entry in found} == {
-        row.slug: {"broken": None, "canonical": None} for row in rows()
+        row.slug: {"broken": None, "canonical": None} for row in load_report_rows()
     }
 
 
@@ -77,11 +81,11 @@ def test_unimplemented_incident_can_be_shown_but_not_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("scenarios.catalog._HERE", tmp_path)  # nothing is built
-    row = rows()[-1]
+    row = load_report_rows()[-1]
     assert run(["show", row.slug]) == GOOD
     out = " ".join(capsys.readouterr().out.split())  # wrapped to the terminal width
     assert "not implemented" in out
-    for text in (row.seed.issue, row.seed.action, *row.seed.patterns, *row.seed.canonical):
+    for text in (row.report.issue, row.report.action, *row.report.patterns, *row.report.fixes):
         assert text in out
     assert run(["show", row.slug, "--json"]) == GOOD
     assert json.loads(capsys.readouterr().out)["built"] is False
@@ -92,13 +96,13 @@ def test_unimplemented_incident_can_be_shown_but_not_run(
 def test_show_has_the_report_word_for_word(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["show", "stale-lock-holder"]) == GOOD
     out = " ".join(capsys.readouterr().out.split())
-    card = load("stale-lock-holder").card
+    card = load_incident("stale-lock-holder").spec
     for text in (
-        card.seed.situation,
-        card.seed.action,
-        *card.seed.patterns,
-        *card.seed.canonical,
-        *card.seed.real_world,
+        card.report.situation,
+        card.report.action,
+        *card.report.patterns,
+        *card.report.fixes,
+        *card.report.real_world,
     ):
         assert text in out
     assert "(live: " in out
@@ -203,4 +207,4 @@ def test_a_user_without_a_home_has_runs_beside_the_labs(tmp_path: Path, monkeypa
     monkeypatch.setattr("platformdirs.user_state_path", homeless)
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
     monkeypatch.setattr("cluster.processes.rundir.SOCKET_PATH_BYTES_MAX", 1_000)
-    assert runs_dir("") == tmp_path / "faultline-runs"
+    assert ensure_runs_dir("") == tmp_path / "faultline-runs"

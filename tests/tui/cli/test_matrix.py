@@ -14,7 +14,7 @@ from scenarios.catalog import Incident
 from scenarios.drill.effects import read
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.verdicts import judge
+from scenarios.verdict.verdicts import compute_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD
@@ -33,12 +33,12 @@ def judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         records = tmp_path / ("-".join((asked.variant, *asked.settings)))
         if asked.settings == ("lock=raft",):
-            return judge(
+            return compute_verdict(
                 incident, stale_lock_run(records, TWICE), 1.0, "kv1 was ended by SIGKILL, and no fault asked for it"
             )
         if asked.settings == ("watchdog=on",):
-            return judge(incident, stale_lock_run(records, TWICE, late=False), 1.0)
-        return judge(incident, stale_lock_run(records, WORSE if asked.settings else TWICE), 1.0)
+            return compute_verdict(incident, stale_lock_run(records, TWICE, late=False), 1.0)
+        return compute_verdict(incident, stale_lock_run(records, WORSE if asked.settings else TWICE), 1.0)
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
     for place in ("incident_options", "run_in_series"):
@@ -69,14 +69,14 @@ def test_json_report_has_the_displayed_table(
     """QUORUM writes pass with any read level."""
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
-        toggles = resolve_settings(incident.card, asked.variant, asked.settings)
+        toggles = resolve_settings(incident.spec, asked.variant, asked.settings)
         stale = 0 if toggles["write_level"] == "QUORUM" else 7
         return Outcome(
             slug="",
             variant=asked.variant,
             seed=asked.seed,
             scale=1.0,
-            toggles=toggles,
+            settings=toggles,
             verdict="FAIL" if stale else "PASS",
             violations=Violations(stale, {}, ()),
             coverage={},
@@ -115,7 +115,7 @@ def test_earlier_verdicts_survive_a_later_environment_failure(
         runs.append(asked)
         if len(runs) > 1:
             raise EnvironmentFailed(f"cannot make {tmp_path}/it: No space left on device")
-        return judge(incident, stale_lock_run(tmp_path / "first", TWICE), 1.0)
+        return compute_verdict(incident, stale_lock_run(tmp_path / "first", TWICE), 1.0)
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
     assert run([command, "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path)]) == ENVIRONMENT
@@ -134,7 +134,9 @@ def test_machine_load_is_not_attributed_to_a_setting(
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         asked_for.append(asked.scale)
-        return judge(incident, stale_lock_run(tmp_path / str(len(asked_for)), CURED, "on", done=asked.scale != 4), 1.0)
+        return compute_verdict(
+            incident, stale_lock_run(tmp_path / str(len(asked_for)), CURED, "on", done=asked.scale != 4), 1.0
+        )
 
     busy = iter([1, 4])
     monkeypatch.setattr("scenarios.run.runner.run", instead)
@@ -154,5 +156,5 @@ def test_save_stores_the_effects_for_debriefs(
     assert Path(said.rpartition("Saved to ")[2].strip().removesuffix(".")).is_file()
     found = read(effects_home(), "stale-lock-holder")
     assert found is not None
-    assert (found.untouched.violations, found.cure) == (2, ())
-    assert {one.settings for one in found.alone} >= {("fencing=on",), ("ttl_ms=2000",)}
+    assert (found.unmitigated.violations, found.minimal_fix) == (2, ())
+    assert {one.settings for one in found.single_settings} >= {("fencing=on",), ("ttl_ms=2000",)}

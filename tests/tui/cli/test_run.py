@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from cluster.backends.probe import ProbeResult
-from scenarios.catalog import Incident, load
+from scenarios.catalog import Incident, load_incident
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.verdicts import judge
+from scenarios.verdict.verdicts import compute_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import USAGE
-from tui.modes.incidents.time_scale import incident_scale, scale_for
+from tui.modes.incidents.time_scale import capped_scale, scale_for_latency
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
@@ -23,7 +23,7 @@ TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
     """Record the requested runs without executing them."""
     heard: list[RunOptions] = []
-    outcome = judge(load("stale-lock-holder"), stale_lock_run(tmp_path / "run", TWICE), 1.0)
+    outcome = compute_verdict(load_incident("stale-lock-holder"), stale_lock_run(tmp_path / "run", TWICE), 1.0)
 
     def instead(_incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         heard.append(asked)
@@ -71,19 +71,19 @@ def test_unused_backend_is_reported(
 
 @pytest.mark.parametrize(("late_ms", "scale"), [(0.1, 1), (20.0, 1), (20.1, 2), (70.0, 4), (5_000.0, 16)])
 def test_scale_grows_with_the_wake_up_delay(late_ms: float, scale: int) -> None:
-    assert incident_scale(late_ms) == scale
+    assert scale_for_latency(late_ms) == scale
 
 
 @pytest.mark.parametrize(
     ("late_ms", "share", "scale"), [(0.1, 1.0, 1), (4.0, 0.3, 1), (30.0, 0.3, 2), (12.0, 0.1, 4), (5_000.0, 0.1, 8)]
 )
 def test_scale_depends_on_wake_up_delay_and_cpu_share(late_ms: float, share: float, scale: int) -> None:
-    assert scale_for(late_ms, share) == scale
+    assert capped_scale(late_ms, share) == scale
 
 
 @pytest.mark.parametrize(("share", "scale"), [(1.0, 1), (0.5, 1), (0.3, 2), (0.15, 4), (0.05, 8)])
 def test_cpu_heavy_incident_is_scaled_by_its_cpu_shortfall(share: float, scale: int) -> None:
-    assert scale_for(0.1, share, 0.5) == scale
+    assert capped_scale(0.1, share, 0.5) == scale
 
 
 def test_busy_machine_raises_the_scale_unless_it_is_given(

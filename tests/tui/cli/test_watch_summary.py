@@ -20,7 +20,7 @@ from tui.modes.incidents.view import SIDES
 
 SLUG = "stale-lock-holder"
 OVER = incidents_at().runs
-CUT_SHORT = replace(incidents_at(1.6).runs["broken"], lost=STOPPED_EARLY)
+CUT_SHORT = replace(incidents_at(1.6).runs["broken"], lost_reason=STOPPED_EARLY)
 ENDED_LINE = f"{SLUG} · broken · no verdict: stopped early"
 
 
@@ -56,7 +56,7 @@ def test_one_variant_is_reported_as_a_run() -> None:
     assert left(canonical=OVER["canonical"])[1] == GOOD
 
 
-@pytest.mark.parametrize("run", [CUT_SHORT, replace(CUT_SHORT, lost=""), RunView()])
+@pytest.mark.parametrize("run", [CUT_SHORT, replace(CUT_SHORT, lost_reason=""), RunView()])
 def test_stopped_run_is_reported_without_a_verdict(run: RunView) -> None:
     assert left(broken=run) == ([ENDED_LINE], UNKNOWN)
     lines, code = left(broken=run, canonical=OVER["canonical"])
@@ -64,7 +64,7 @@ def test_stopped_run_is_reported_without_a_verdict(run: RunView) -> None:
 
 
 def test_lost_runner_is_an_environment_failure() -> None:
-    lines, code = left(broken=replace(CUT_SHORT, lost="the runner is gone"))
+    lines, code = left(broken=replace(CUT_SHORT, lost_reason="the runner is gone"))
     assert (lines, code) == ([f"{SLUG} · broken · no verdict: the runner is gone"], ENVIRONMENT)
 
 
@@ -87,7 +87,7 @@ def test_runs_with_different_faults_are_not_a_valid_pair(tmp_path: Path) -> None
 def own(side: str) -> dict[str, str]:
     outcome = OVER[side].outcome
     assert outcome is not None
-    return outcome.toggles
+    return outcome.settings
 
 
 @pytest.mark.parametrize(

@@ -14,13 +14,13 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from scenarios.catalog import entries, entry
+from scenarios.catalog import find_entry, list_entries
 from scenarios.verdict.verdicts import last_runs
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.runs import build_catalog_entry, build_incident_card
+from tui.modes.incidents.runs import build_catalog_entry, build_incident_details
 from tui.modes.incidents.view import SIDES, IncidentView, with_differences
 
 FILE = Path(__file__).with_name("pair.runs")
@@ -46,10 +46,10 @@ def initial_incident_view() -> IncidentView:
     last = {
         side: told.outcome.verdict for side, news in pair.news.items() for told in news if isinstance(told, RunFinished)
     }
-    listed = (build_catalog_entry(one, NO_RUNS) for one in entries())
+    listed = (build_catalog_entry(one, NO_RUNS) for one in list_entries())
     return IncidentView(
-        listed=tuple(replace(one, last=last) if one.slug == pair.slug else one for one in listed),
-        card=build_incident_card(entry(pair.slug)),
+        catalog=tuple(replace(one, last_verdicts=last) if one.slug == pair.slug else one for one in listed),
+        incident=build_incident_details(find_entry(pair.slug)),
     )
 
 
@@ -57,13 +57,15 @@ def initial_incident_view() -> IncidentView:
 def incidents_at(at_s: float = 0.0, sides: tuple[str, ...] = SIDES) -> IncidentView:
     """Return the view `at_s` seconds after the workload started, or after the runs finished if `at_s` is 0."""
     news = load_recorded_runs().news
-    runs = {side: fold_all(RunView(), news[side] if not at_s else _until(news[side], at_s)) for side in sides}
-    ours = frozenset(run.opened.run_dir for run in runs.values() if run.opened is not None)
-    return with_differences(replace(initial_incident_view(), runs=runs, going=sides if at_s else (), ours=ours))
+    runs = {side: apply_updates(RunView(), news[side] if not at_s else _until(news[side], at_s)) for side in sides}
+    ours = frozenset(run.description.run_dir for run in runs.values() if run.description is not None)
+    return with_differences(
+        replace(initial_incident_view(), runs=runs, running_sides=sides if at_s else (), session_run_dirs=ours)
+    )
 
 
 def _until(news: list[RunUpdate], at_s: float) -> list[RunUpdate]:
-    went_ns = fold_all(RunView(), news).went_ns
+    went_ns = apply_updates(RunView(), news).workload_start_ns
     last_ns = went_ns + round(at_s * 1e9)
     told = [
         _cut(one, last_ns) if isinstance(one, RecordLines) else one
@@ -80,7 +82,7 @@ def _cut(told: RecordLines, last_ns: int) -> RecordLines:
 
 
 def _keep(runs: Path, slug: str) -> None:
-    card = entry(slug).card
+    card = find_entry(slug).spec
     assert card is not None
     news = {side: load_updates(card, last.run_dir) for side, last in last_runs(runs, slug).items()}
     FILE.write_bytes(msgspec.msgpack.encode(RecordedRuns(slug, news)))

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
 from cluster.telemetry.view import EMPTY, ClusterView
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.drill_views import MOMENTS, FakeDrill
@@ -132,7 +132,7 @@ def view_at(at_s: float, path: str = RECORDING) -> ClusterView:
 
 @cache
 def _headlines() -> tuple[str, ...]:
-    cards = (load(slug).card for slug in STOPS)
+    cards = (load_incident(slug).spec for slug in STOPS)
     return tuple(card.demo.headline for card in cards if card.demo is not None)
 
 

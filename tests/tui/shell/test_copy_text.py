@@ -43,11 +43,11 @@ def test_filter_without_matches_copies_nothing() -> None:
 def test_run_is_copied_as_a_command_with_its_changed_settings(side: str) -> None:
     view = incidents_at()
     run = view.runs[side]
-    assert run.opened is not None
-    opened = replace(run.opened, toggles={**run.opened.toggles, "fencing": "on"})
+    assert run.description is not None
+    opened = replace(run.description, settings={**run.description.settings, "fencing": "on"})
     words = shlex.split(
         text_of_incident_row(
-            "course", replace(view, runs={side: replace(run, opened=opened)}), with_fields(RUN, side=side)
+            "course", replace(view, runs={side: replace(run, description=opened)}), with_fields(RUN, side=side)
         )
     )
     assert words[:4] == ["faultline", "run", "stale-lock-holder", "--variant"]
@@ -61,4 +61,4 @@ def test_incident_screens_copy_a_setting_a_comparison_and_a_spec() -> None:
     view = incidents_at()
     assert text_of_incident_row("toggles", view, RUN) == "fencing=off"
     assert "charges" in text_of_incident_row("differences", view, RUN)
-    assert view.card.title in text_of_incident_row("incidents", view, replace(RUN, screen="incidents"))
+    assert view.incident.title in text_of_incident_row("incidents", view, replace(RUN, screen="incidents"))

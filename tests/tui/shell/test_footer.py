@@ -7,13 +7,13 @@ import pytest
 from cluster.commands.verbs import VERBS
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from scenarios.catalog import entry
+from scenarios.catalog import find_entry
 from tests.tui.builders import MODES, ui_state
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.incidents.panes.status import incident_status_rows
-from tui.modes.incidents.reducer import with_existing_run_choices
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.reducer import reconcile_selection
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes.status import status_rows
 from tui.modes.lab.state import LabState
@@ -198,8 +198,8 @@ def test_status_shows_as_much_of_a_recent_anomaly_as_fits() -> None:
     ("slug", "offered"), [("stale-lock-holder", True), ("bloom-skips-urls", False), ("rate-limit-bypass", False)]
 )
 def test_manual_run_is_offered_only_for_incidents_with_faults(slug: str, offered: bool) -> None:
-    ui = with_existing_run_choices(
-        ui_state(screen="incidents", slug=slug), IncidentView(card=build_incident_card(entry(slug)))
+    ui = reconcile_selection(
+        ui_state(screen="incidents", slug=slug), IncidentView(incident=build_incident_details(find_entry(slug)))
     )
     assert ("Manual" in "".join(text for text, _ in key_rows(MODES, ui, 120)[0])) is offered
 

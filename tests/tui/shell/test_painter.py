@@ -22,7 +22,7 @@ from tui.state import UiState
 @pytest.mark.parametrize("screen", exhaustive_except([*SCREENS.values(), "run"], ["live", "run"]))
 async def test_painting_changes_nothing(screen: str) -> None:
     app = FaultlineApp(FakeSession(), healthy(), UiState(screen=screen))
-    app.context.controller(IncidentsMode).runs.know(incidents_at(1.6))
+    app.context.controller(IncidentsMode).runs.publish(incidents_at(1.6))
     before = (app.store.ui, app.store.view, app.store.get(IncidentView))
     async with app.run_test(size=(120, 36)) as pilot:
         for _ in range(3):  # the first frame brings the screen up, the next ones fill it
@@ -50,11 +50,11 @@ async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() ->
 
 def test_selection_is_valid_before_the_first_frame() -> None:
     app = FaultlineApp(FakeSession(), EMPTY, ui_state(screen="run", pane=2, process="n1"))
-    app.context.controller(IncidentsMode).runs.know(incidents_at(1.6))
+    app.context.controller(IncidentsMode).runs.publish(incidents_at(1.6))
     assert (
         app.store.ui.of(IncidentState).side,
         app.store.ui.of(IncidentState).process,
-        app.store.ui.of(IncidentState).going,
+        app.store.ui.of(IncidentState).busy,
     ) == ("canonical", "w1", True)
 
 

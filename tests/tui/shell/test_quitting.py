@@ -117,7 +117,7 @@ async def test_w_waits_for_the_verdict_of_the_run() -> None:
         await painted(pilot)
         assert not app._exit
         assert "waiting for the verdict" in toasts(app)[0]
-        app.context.controller(IncidentsMode).publish(replace(going, going=()))
+        app.context.controller(IncidentsMode).publish(replace(going, running_sides=()))
         assert app._exit
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.watch.run_view import AskedFault
+from scenarios.watch.run_view import PendingFault
 from tests.tui.builders import running_context, ui_state
 from tests.tui.drill_views import FakeDrill
 from tests.tui.golden.recorded_runs import incidents_at
@@ -16,8 +16,8 @@ from tui.shell.controller import Context
 from tui.state import StatusText
 from tui.terminal.title import POP_TITLE, PUSH_TITLE, TerminalTitle
 
-GOING = replace(incidents_at(1.6), going=("broken",))
-ASKS = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1"),))})
+GOING = replace(incidents_at(1.6), running_sides=("broken",))
+ASKS = replace(GOING, runs={"broken": replace(GOING.runs["broken"], pending_faults=(PendingFault("pause", "w1"),))})
 RUN = ui_state(screen="run", slug="stale-lock-holder")
 
 

@@ -24,7 +24,7 @@ from cluster.core.errors import UsageError
 from scenarios.records.outcome import variant_name
 from tui.modes.demo.playback import IncidentViewOwner, PairPlayback
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.reducer import with_existing_run_choices
+from tui.modes.incidents.reducer import reconcile_selection
 from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
@@ -39,7 +39,7 @@ LIVE_RUN_MAX_S = 60  # the longest run to show live; a busy machine scales up al
 class Runs(IncidentViewOwner, Protocol):
     """The part of `IncidentRuns` that the demo uses."""
 
-    def turn_to(self, slug: str) -> None: ...
+    def select(self, slug: str) -> None: ...
     async def run(self, slug: str, sides: tuple[str, ...], *, hold_workload: bool = False) -> None: ...
     async def stop(self) -> None: ...
     async def find_recorded_pair(self, slug: str) -> tuple[Path, Path]: ...
@@ -79,7 +79,7 @@ class DemoController(Controller):
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Keep the incident selection valid, because the demo's main pane reuses the incident panes."""
-        return with_existing_run_choices(ui, self._store.get(IncidentView)) if ui.screen == "demo" else ui
+        return reconcile_selection(ui, self._store.get(IncidentView)) if ui.screen == "demo" else ui
 
     def enter(self) -> None:
         """Show the first question and start the clock."""
@@ -121,7 +121,7 @@ class DemoController(Controller):
     def _diagnose_run(self) -> str:
         """Return the problem with a run whose step has been reached, or "" if there is none."""
         view = self._store.get(IncidentView)
-        if view.card is None or view.card.slug != self._demo.slug:
+        if view.incident is None or view.incident.slug != self._demo.slug:
             return ""
         if (expected_s := view.expected_s.get("broken", 0.0)) > LIVE_RUN_MAX_S and self._demo.step == DemoState.STEPS[
             0
@@ -130,11 +130,11 @@ class DemoController(Controller):
         is_delayed = False
         for side in self._reached_sides():
             run = view.runs.get(side)
-            if run is not None and run.over and not view.is_from_earlier_session(side):
+            if run is not None and run.is_over and not view.is_from_earlier_session(side):
                 verdict = run.outcome.verdict if run.outcome is not None else "no verdict"
                 if verdict != EXPECTED[side]:
                     return f"the {variant_name(side)} run ended with {verdict} instead of {EXPECTED[side]}"
-            is_delayed = is_delayed or (side in view.going and (run is None or not run.went_ns))
+            is_delayed = is_delayed or (side in view.running_sides and (run is None or not run.workload_start_ns))
         self._start_delay_s = self._start_delay_s + 1 if is_delayed else 0
         return "the run did not start" if self._start_delay_s > START_TIMEOUT_S else ""
 
@@ -226,7 +226,7 @@ class DemoController(Controller):
             if request != self._latest_request:
                 return
             slug = self._demo.slug
-            self._runs.turn_to(slug)
+            self._runs.select(slug)
             if self._demo.recorded_only:
                 self._clear_stopped_runs()
                 await self._play(await self._runs.find_recorded_pair(slug))
@@ -243,7 +243,7 @@ class DemoController(Controller):
         await self._runs.stop()
 
     def _clear_stopped_runs(self) -> None:
-        self._runs.know(replace(self._runs.view, runs={}))
+        self._runs.publish(replace(self._runs.view, runs={}))
         self._set_state(replace(self._demo, discarding_runs=False))
 
     def _show_recorded_pair(self) -> None:
@@ -267,7 +267,7 @@ class DemoController(Controller):
 
     async def _play(self, pair: tuple[Path, Path]) -> None:
         """Replay a pair from the current step. Runs of earlier steps appear complete immediately."""
-        incident = self._store.get(IncidentView).card
+        incident = self._store.get(IncidentView).incident
         scale = incident.demo.scale if incident is not None and incident.demo is not None else 1.0
         for side in self._reached_sides():
             self._playback.start_side(side)
@@ -277,7 +277,11 @@ class DemoController(Controller):
 
     def _quit(self) -> None:
         """Quit after confirmation: the shell's quit dialog if a run is active, or else a second key press."""
-        if self._demo.quit_pending or self._store.get(IncidentView).going or self._store.get(IncidentView).queued_sides:
+        if (
+            self._demo.quit_pending
+            or self._store.get(IncidentView).running_sides
+            or self._store.get(IncidentView).queued_sides
+        ):
             self._dashboard.leave()
         else:
             self._set_state(replace(self._demo, quit_pending=True))

@@ -31,7 +31,7 @@ class IncidentViewOwner(Protocol):
 
     view: IncidentView
 
-    def know(self, view: IncidentView) -> None: ...
+    def publish(self, view: IncidentView) -> None: ...
 
 
 class PairPlayback:
@@ -76,24 +76,27 @@ class PairPlayback:
 
     async def _play(self, slug: str, pair: tuple[Path, Path], presented: Collection[str], time_scale: float) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
-        from scenarios.catalog import load
+        from scenarios.catalog import load_incident
         from scenarios.watch.description import load_updates
-        from scenarios.watch.fold import fold_all
+        from scenarios.watch.fold import apply_updates
         from scenarios.watch.playback import Playback
 
-        spec = load(slug).card
+        spec = load_incident(slug).spec
         playbacks = {
             side: Playback(await asyncio.to_thread(load_updates, spec, run_dir))
             for side, run_dir in zip(SIDES, pair, strict=True)
         }
         runs = {
-            side: fold_all(RunView(), playback.advance_to(playback.went_ns - 1)) for side, playback in playbacks.items()
+            side: apply_updates(RunView(), playback.advance_to(playback.workload_start_ns - 1))
+            for side, playback in playbacks.items()
         }
-        session_dirs = self._view_owner.view.ours - {str(run_dir) for run_dir in pair}
+        session_dirs = self._view_owner.view.session_run_dirs - {str(run_dir) for run_dir in pair}
         waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
-        self._view_owner.know(
+        self._view_owner.publish(
             with_differences(
-                replace(self._view_owner.view, runs=waiting, ours=session_dirs, overrides={}, manual_sides=())
+                replace(
+                    self._view_owner.view, runs=waiting, session_run_dirs=session_dirs, overrides={}, manual_sides=()
+                )
             )
         )
         async with asyncio.TaskGroup() as tasks:
@@ -106,21 +109,22 @@ class PairPlayback:
         """Replay one run once its side is started, or all at once if `time_scale` is 0."""
         if time_scale:
             await self._started[side].wait()
-        from scenarios.watch.fold import fold_all
+        from scenarios.watch.fold import apply_updates
 
         elapsed_s = 0.0
         last_s = time.monotonic()
-        while not playback.over:
+        while not playback.is_over:
             now_s = time.monotonic()
             elapsed_s += 0.0 if self._is_frozen else (now_s - last_s) * playback.scale / (time_scale or 1.0)
             last_s = now_s
             skip_ahead = not time_scale or run.ended_ns  # fast-forward through the shutdown
-            run = fold_all(
-                run, playback.advance_to(sys.maxsize if skip_ahead else playback.went_ns + round(elapsed_s * 1e9))
+            run = apply_updates(
+                run,
+                playback.advance_to(sys.maxsize if skip_ahead else playback.workload_start_ns + round(elapsed_s * 1e9)),
             )
             view = self._view_owner.view
             # Any nonzero freeze duration makes the screen show the run as frozen.
-            self._view_owner.know(
-                with_differences(replace(view, runs={**view.runs, side: replace(run, stood_ns=int(self._is_frozen))}))
+            self._view_owner.publish(
+                with_differences(replace(view, runs={**view.runs, side: replace(run, frozen_ns=int(self._is_frozen))}))
             )
             await asyncio.sleep(FRAME_INTERVAL_S)

@@ -47,9 +47,9 @@ class Drill(Protocol):
     """The drill that the controller drives. `tui.modes.drill.run.DrillRun` implements and documents the methods."""
 
     view: DrillView
-    changed: Callable[[DrillView], None]  # called after every change of `view`
+    on_change: Callable[[DrillView], None]  # called after every change of `view`
 
-    async def play(self) -> None: ...
+    async def run(self) -> None: ...
     async def load_batch(self, batch: int) -> None: ...
     def execute(self, line: str) -> str: ...
     def complete(self, text: str) -> tuple[str, ...]: ...
@@ -65,7 +65,7 @@ class DrillController(Controller):
         store = context.store
         dashboard = context.dashboard
         self._drill = drill
-        drill.changed = self._on_view_changed
+        drill.on_change = self._on_view_changed
         self._requested_batch = 0  # number of the older batch whose log was last requested
         self._command_line = CommandLine(
             store,
@@ -145,7 +145,7 @@ class DrillController(Controller):
 
     def enter(self) -> None:
         """Start a drill."""
-        self._dashboard.begin(self._drill.play(), "drill")
+        self._dashboard.begin(self._drill.run(), "drill")
 
     def do(self, action: Action, key: str = "") -> None:
         if action.name != "select-root-cause":

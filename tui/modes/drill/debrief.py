@@ -52,7 +52,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
     """
     log = drill.log
     score = drill.score
-    descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.toggle}
+    descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
     mitigations = tuple(
         Mitigation(
             ", ".join(effect.settings),
@@ -77,20 +77,20 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         parts=_score_parts(drill, spec),
         batches=_batches(log),
         events=tuple(build_timeline(log)),
-        root_cause=log.plan.right,
+        root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
-        is_diagnosis_correct=score.right,
+        is_diagnosis_correct=score.is_diagnosis_correct,
         ruled_out_by=explain_wrong_diagnosis(spec, score.diagnosis_id),
         evidence=describe_evidence(log),
-        key_signal=" ".join(spec.drill.telltale.split()),
+        key_signal=" ".join(spec.drill.key_evidence.split()),
         mitigations=mitigations,
         lesson=" ".join(spec.drill.lesson.split()),
         remediation=remediation,
-        action_items=spec.drill.right_actions,
+        action_items=spec.drill.fixing_actions,
         setting_effects=_effects_of_single_settings(log, measured),
-        unmitigated_violations=measured.untouched.violations if measured is not None else 0,
-        minimal_fix=measured.cure if measured is not None else (),
-        measured_locally=measured is not None and measured.here,
+        unmitigated_violations=measured.unmitigated.violations if measured is not None else 0,
+        minimal_fix=measured.minimal_fix if measured is not None else (),
+        measured_locally=measured is not None and measured.measured_locally,
         measurable=spec.slug != LAB,
         summary=last_note(log),
         hint_penalty=HINT_COST * score.hints,
@@ -101,7 +101,7 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
     """List the measured effect of each setting on its own, marking those that the trainee changed."""
     if measured is None:
         return ()
-    trainee_settings = {action.deed.what for action in log.deeds if action.deed.verb == Verb.MITIGATE}
+    trainee_settings = {action.action.argument for action in log.actions if action.action.verb == Verb.MITIGATE}
     return tuple(
         SettingEffect(
             effect.settings[0],
@@ -110,7 +110,7 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
             effect.settings[0] in trainee_settings,
             measured.describe_served(effect),
         )
-        for effect in measured.alone
+        for effect in measured.single_settings
     )
 
 
@@ -118,15 +118,19 @@ def _score_parts(drill: SavedDrill, spec: IncidentSpec) -> tuple[ScorePart, ...]
     """List the components of the score, each with its points and the reason for them."""
     score = drill.score
     multiplier = drill.log.target_multiplier
-    recovery_target_s = RECOVERY_TARGET_FACTOR * spec.drill.par_recover_s * multiplier
+    recovery_target_s = RECOVERY_TARGET_FACTOR * spec.drill.target_recover_s * multiplier
     reasons = {
         IMPACT_PART: describe_impact(drill.log, score, spec.drill),
         RECOVERY_PART: _format_time_and_target(score.times.recover_s, recovery_target_s)
         if score.recovered
         else "needs two consecutive clean batches",
-        DIAGNOSIS_PART: "correct" if score.right else "incorrect" if score.diagnosis else "none submitted",
+        DIAGNOSIS_PART: "correct"
+        if score.is_diagnosis_correct
+        else "incorrect"
+        if score.diagnosis
+        else "none submitted",
         EVIDENCE_PART: "relevant log pinned" if score.parts[EVIDENCE_PART] else "no relevant log pinned",
-        ACK_PART: _format_time_and_target(score.times.acknowledge_s, spec.drill.par_detect_s * multiplier),
+        ACK_PART: _format_time_and_target(score.times.acknowledge_s, spec.drill.target_detect_s * multiplier),
     }
     return tuple(
         ScorePart(PART_NAMES[name], score.parts[name], max_points, reasons[name])
@@ -145,7 +149,9 @@ def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
         next_s = log.batches[index + 1].began_s if index + 1 < len(log.batches) else float("inf")
         paged = ["P" for alert in log.alerts[:1] if result.began_s <= alert.at_s < next_s]
         letters = [
-            ACTION_LETTERS.get(action.deed.verb, "") for action in log.deeds if result.began_s <= action.at_s < next_s
+            ACTION_LETTERS.get(action.action.verb, "")
+            for action in log.actions
+            if result.began_s <= action.at_s < next_s
         ]
         batches.append(
             DebriefedBatch(

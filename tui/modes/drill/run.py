@@ -51,15 +51,15 @@ class DrillOptions(msgspec.Struct, frozen=True):
         checkpoint: The interrupted drill to resume.
     """
 
-    card: IncidentSpec
+    spec: IncidentSpec
     level: int
     batches: int
     seed: int
     scale: float
     backends: dict[str, tuple[str, ...]]
-    runs: Path
-    kept: Path | None
-    effects: Path | None
+    runs_dir: Path
+    history_dir: Path | None
+    effects_dir: Path | None
     blind: bool
     checkpoint: ClaimedCheckpoint | None = None
 
@@ -77,34 +77,34 @@ class DrillRun:
         self._failure = ""
         self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
-        self.changed: Callable[[DrillView], None] = lambda view: None
+        self.on_change: Callable[[DrillView], None] = lambda view: None
         self.view = NO_DRILL
         self.last_saved: SavedDrill | None = None  # the last completed drill
 
     def _new_plan(self) -> Plan:
         if self._options.checkpoint is not None:
             return self._options.checkpoint.log.plan
-        return plan_drill(self._options.card, self._options.seed, self._options.level, self._options.batches)
+        return plan_drill(self._options.spec, self._options.seed, self._options.level, self._options.batches)
 
     def _new_session(self) -> DrillSession:
         options = self._options
         session = create_session(
-            options.card, self._plan, (), options.runs, options.scale, options.backends, lambda text: None
+            options.spec, self._plan, (), options.runs_dir, options.scale, options.backends, lambda text: None
         )
         session.interactive = True
-        session.required_scale = partial(measure_uncapped_scale, options.card.scenario.core_share)
+        session.required_scale = partial(measure_uncapped_scale, options.spec.scenario.core_share)
         return session
 
     # ---- lifecycle --------------------------------------------------------------------------------------------------
 
-    async def play(self) -> None:
+    async def run(self) -> None:
         """Run a drill through to its debrief. Each further call repeats the incident with a new seed."""
         if self._task is not None:
             seed = choose_seed(None)
             self._options = replace(
                 self._options,
                 seed=seed,
-                card=load_drill_spec(self._options.card.slug, seed),
+                spec=load_drill_spec(self._options.spec.slug, seed),
                 blind=False,
                 checkpoint=None,
             )
@@ -122,17 +122,17 @@ class DrillRun:
                 await asyncio.to_thread(self._session.resume, options.checkpoint)
                 self._began_s -= options.checkpoint.log.duration_s
             with checkpointing(
-                options.kept, self._session, options.card, blind=options.blind, resumed=options.checkpoint
+                options.history_dir, self._session, options.spec, blind=options.blind, resumed=options.checkpoint
             ) as self._checkpoint_file:
-                async with serve_drill(self._session, options.card, self._plan) as server:
+                async with serve_drill(self._session, options.spec, self._plan) as server:
                     log = await self._run_session()
-                    server.end(f"drill finished; root cause: {self._plan.right}")
+                    server.end(f"drill finished; root cause: {self._plan.root_cause}")
         except* FaultlineError as errors:
             self._failure = str(_first_error(errors))
             self._checkpoint_file = None
         else:
             self.last_saved = await asyncio.to_thread(
-                score_and_save, log, options.card, options.kept, blind=options.blind
+                score_and_save, log, options.spec, options.history_dir, blind=options.blind
             )
             self.view = replace(
                 self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last_saved)
@@ -144,10 +144,10 @@ class DrillRun:
             self._update_view()
 
     def _build_debrief(self, drill: SavedDrill) -> Debrief:
-        slug = self._options.card.slug
+        slug = self._options.spec.slug
         warnings: list[str] = []
-        measured = load_effects(self._options.effects, slug, warnings.append) if slug != LAB else None
-        return replace(build_debrief(drill, self._options.card, measured), warnings=tuple(warnings))
+        measured = load_effects(self._options.effects_dir, slug, warnings.append) if slug != LAB else None
+        return replace(build_debrief(drill, self._options.spec, measured), warnings=tuple(warnings))
 
     async def _run_session(self) -> DrillLog:
         """Run the drill session while updating the view periodically."""
@@ -178,18 +178,18 @@ class DrillRun:
         """Execute a typed action and return its result, if it has one. Raise `UsageError` if it is rejected."""
         if self._ended.is_set():
             raise UsageError("the drill has ended")
-        result = self._session.perform(parse_action(line, self._options.card, self._plan.choices))
+        result = self._session.perform(parse_action(line, self._options.spec, self._plan.choices))
         self._update_view()
         return result
 
     def complete(self, text: str) -> tuple[str, ...]:
         """Return the completions of a partly typed command."""
         processes = dict.fromkeys(file.partition("/")[2] for file in self._session.log_files)
-        return complete_line(text, self._options.card, self._plan, tuple(processes), self._session.log_files)
+        return complete_line(text, self._options.spec, self._plan, tuple(processes), self._session.log_files)
 
     def explain(self, text: str) -> tuple[str, ...]:
         """Return the help lines for a partly typed command."""
-        return explain_line(text, self._options.card, self._plan)
+        return explain_line(text, self._options.spec, self._plan)
 
     async def load_batch(self, batch: int) -> None:
         """Load the log of an older batch from its files."""
@@ -206,9 +206,9 @@ class DrillRun:
         """
         assert self.last_saved is not None, "the debrief is shown only after a completed drill"
         stamp = time.strftime("%Y%m%d-%H%M", time.localtime(self.last_saved.at_s))
-        name = f"postmortem-{self._options.card.slug}-{stamp}.md"
+        name = f"postmortem-{self._options.spec.slug}-{stamp}.md"
         with Path(name).open("x", encoding="utf-8") as file:
-            file.write(render_postmortem(self.last_saved, self._options.card))
+            file.write(render_postmortem(self.last_saved, self._options.spec))
         return name
 
     # ---- view -------------------------------------------------------------------------------------------------------
@@ -216,19 +216,19 @@ class DrillRun:
     def _update_view(self) -> None:
         if self.view.debrief is None:
             self.view = self._current_view()
-        self.changed(self.view)
+        self.on_change(self.view)
 
     def _current_view(self) -> DrillView:
         """Build the console's view from the session's current state."""
         session = self._session
-        spec = self._options.card
+        spec = self._options.spec
         now_s = time.monotonic() - self._began_s
         interval_s = LEVELS[self._plan.level].batch_interval_s * self._options.scale
-        last_arguments = {record.deed.verb: record.deed.what for record in session.actions}
-        changeable = (setting for setting in spec.toggle if not setting.staged)
+        last_arguments = {record.action.verb: record.action.argument for record in session.actions}
+        changeable = (setting for setting in spec.settings if not setting.configures_failure)
         affected = [batch for batch in session.batches if batch.affected and not batch.invalid]
         return DrillView(
-            objective=spec.seed.task,
+            objective=spec.report.task,
             level=self._plan.level,
             batch_interval_s=interval_s,
             batches_max=len(self._plan.batches),
@@ -237,22 +237,26 @@ class DrillRun:
             batches=self._batches(),
             older_batch=self._older_batch,
             pages=tuple(
-                Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in session.alerts
+                Page(alert.at_s, alert.name, alert.message, self._batch_at(alert.at_s)) for alert in session.alerts
             ),
             hints=self._hints(),
             hint_cost=HINT_COST,
             is_held=session.is_held,
             acknowledged_s=next(
-                (action.at_s for action in session.actions if action.deed.verb == Verb.ACKNOWLEDGE), None
+                (action.at_s for action in session.actions if action.action.verb == Verb.ACKNOWLEDGE), None
             ),
             settings=tuple(
-                ServiceSetting(setting.name, setting.help, session.settings[setting.name], setting.values, setting.hot)
+                ServiceSetting(
+                    setting.name, setting.help, session.settings[setting.name], setting.values, setting.is_live
+                )
                 for setting in changeable
             ),
             root_causes=self._plan.choice_texts,
             diagnosis_index=self._diagnosis_index(),
             summary=last_arguments.get(Verb.NOTE, ""),
-            pinned=tuple(dict.fromkeys(action.deed.what for action in session.actions if action.deed.verb == Verb.PIN)),
+            pinned=tuple(
+                dict.fromkeys(action.action.argument for action in session.actions if action.action.verb == Verb.PIN)
+            ),
             changes=session.changes,
             recovered=recovered_since(affected) is not None,
             resolve_requested=session.resolve_requested,
@@ -264,7 +268,7 @@ class DrillRun:
     def _diagnosis_index(self) -> int | None:
         """Return the index of the latest diagnosis among the candidate root causes, or None."""
         last = last_diagnosis(self._session.actions)
-        root_cause_id = last.deed.root_cause_id if last is not None else None
+        root_cause_id = last.action.root_cause_id if last is not None else None
         return next((index for index, choice in enumerate(self._plan.choices) if choice.id == root_cause_id), None)
 
     def _hints(self) -> tuple[Hint, ...]:
@@ -273,7 +277,9 @@ class DrillRun:
             (remark.at_s, Hint(remark.text, "instructor")) for remark in self._session.remarks if remark.kind == "hint"
         ]
         hints += [
-            (action.at_s, Hint(action.deed.what)) for action in self._session.actions if action.deed.verb == Verb.HINT
+            (action.at_s, Hint(action.action.argument))
+            for action in self._session.actions
+            if action.action.verb == Verb.HINT
         ]
         return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
 

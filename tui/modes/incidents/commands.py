@@ -81,7 +81,7 @@ def _complete_response_fault(view: IncidentView, side: str, words: list[str]) ->
     run = view.runs.get(side)
     names = {member.name for member in description.processes} if description is not None else set()
     links = (
-        [process.between for process in run.processes.values() if set(process.between) <= names]
+        [process.link_ends for process in run.processes.values() if set(process.link_ends) <= names]
         if run is not None
         else []
     )
@@ -103,4 +103,4 @@ def _failpoints(view: IncidentView, side: str) -> tuple[str, ...]:
 
 def _run_description(view: IncidentView, side: str) -> RunDescription | None:
     run = view.runs.get(side)
-    return run.opened if run is not None else None
+    return run.description if run is not None else None

@@ -21,7 +21,7 @@ from scenarios.records.outcome import variant_name
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from tui.modes.incidents import commands
 from tui.modes.incidents.copy_text import text_of_incident_row
-from tui.modes.incidents.reducer import SelectionChanged, after_new_view, with_existing_run_choices
+from tui.modes.incidents.reducer import SelectionChanged, after_new_view, reconcile_selection
 from tui.modes.incidents.search import SEARCH_VERB, IncidentSearch
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.summary import describe_interrupted_runs, summarize_verdicts
@@ -33,7 +33,7 @@ from tui.shell.prompts import CommandLine, PausePrompt
 from tui.state import HOME_SCREEN, Prompt, StatusText, UiState, hints
 
 if TYPE_CHECKING:
-    from tui.modes.incidents.runs import IncidentRuns, Settings
+    from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
 WRITE_VERB = "write:"
@@ -43,7 +43,7 @@ WRITE_HINT = "Press space or enter to send each word, or esc to stop typing."
 class IncidentController(Controller):
     """Handles the actions, cursor movement and prompts of the incident screens."""
 
-    def __init__(self, context: Context, runs_dir: Path, defaults: Settings | None) -> None:
+    def __init__(self, context: Context, runs_dir: Path, defaults: RunDefaults | None) -> None:
         super().__init__(context)
         store = context.store
         dashboard = context.dashboard
@@ -70,13 +70,13 @@ class IncidentController(Controller):
     @cached_property
     def runs(self) -> IncidentRuns:
         """The manager of the runs. It is created on first use, because importing it would slow down startup."""
-        from tui.modes.incidents.runs import IncidentRuns, Settings
+        from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
         return IncidentRuns(
             self._runs_dir,
             self.publish,
             lambda text, is_error: self._dashboard.say(text, bad=is_error),
-            self._defaults or Settings(),
+            self._defaults or RunDefaults(),
         )
 
     @property
@@ -92,7 +92,7 @@ class IncidentController(Controller):
         self._store.publish(view, after_new_view(self._store.ui, self._view, view))
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        return with_existing_run_choices(ui, self._view) if ui.screen in SCREENS else ui
+        return reconcile_selection(ui, self._view) if ui.screen in SCREENS else ui
 
     async def close(self) -> None:
         if "runs" in vars(self):
@@ -116,9 +116,9 @@ class IncidentController(Controller):
 
     def background_title(self) -> str:
         running = self._view.running_view
-        if running is None or running.card is None:
+        if running is None or running.incident is None:
             return ""
-        return f"{APP_NAME}: {running.card.number:02} {'waiting for input' if running.awaits_input else 'running'}"
+        return f"{APP_NAME}: {running.incident.number:02} {'waiting for input' if running.awaits_input else 'running'}"
 
     def quit_notice(self) -> QuitNotice:
         if self._view.running_view is None:
@@ -169,7 +169,7 @@ class IncidentController(Controller):
         """Open a finished run from its directory."""
 
         async def open_run() -> None:
-            await self.runs.load()
+            await self.runs.load_catalog()
             await self.runs.open(run_dir)
             self._store.act(SelectionChanged("slug", self._view.slug))
             first = next(iter(self._view.runs))
@@ -180,13 +180,13 @@ class IncidentController(Controller):
     def _select_initial_incident(self) -> None:
         """Select an incident before the catalog has loaded, so that the next key already has a target."""
         self.runs.publish_preliminary_catalog()
-        catalog = self._view.listed
+        catalog = self._view.catalog
         if self._state.slug not in {entry.slug for entry in catalog}:
             self._store.act(SelectionChanged("slug", catalog[0].slug))
-        self.runs.turn_to(self._state.slug)
+        self.runs.select(self._state.slug)
 
     async def _load(self) -> None:
-        await self.runs.load()
+        await self.runs.load_catalog()
         await self.runs.load_stored_runs(self._state.slug)
 
     def back(self) -> bool:
@@ -215,7 +215,7 @@ class IncidentController(Controller):
             if self._dashboard.pane() == "incident_details":
                 self._store.act(r.Scrolled(by))
             else:
-                self._move_selection("slug", tuple(entry.slug for entry in view.listed), by)
+                self._move_selection("slug", tuple(entry.slug for entry in view.catalog), by)
                 self._load_selected_incident()
         elif self._dashboard.pane() == "toggles":
             self._move_selection("toggle", tuple(setting.name for setting in view.settings), by)
@@ -248,7 +248,7 @@ class IncidentController(Controller):
 
     def _load_selected_incident(self) -> None:
         switched = self._view.slug != self._state.slug
-        self.runs.turn_to(self._state.slug)
+        self.runs.select(self._state.slug)
         if switched:
             # Selections and the last action belong to the previous incident, even where names match.
             self._store.act(SelectionChanged("process", ""))
@@ -332,7 +332,7 @@ class IncidentController(Controller):
     def _cycle_setting(self) -> None:
         """Change the selected setting to its next value, in the current run or for the next one."""
         view = self._view
-        setting = next((candidate for candidate in view.settings if candidate.name == self._state.toggle), None)
+        setting = next((candidate for candidate in view.settings if candidate.name == self._state.setting), None)
         if setting is None:
             self._dashboard.say("this incident has no settings", bad=True)
             return

@@ -21,12 +21,12 @@ def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
     run = view.runs.get(state.side)
     if ui.screen != "run":
         return text_of(details.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
-    if pane == "toggles" or run is None or run.opened is None:
-        return f"{state.toggle}={view.shown_values(state.side).get(state.toggle, '')}" if state.toggle else ""
-    description = run.opened
+    if pane == "toggles" or run is None or run.description is None:
+        return f"{state.setting}={view.shown_values(state.side).get(state.setting, '')}" if state.setting else ""
+    description = run.description
     variant = {setting.name: setting.default(description.variant) for setting in view.settings}
     changed = [
-        f"--set={name}={value}" for name, value in description.toggles.items() if value != variant.get(name, value)
+        f"--set={name}={value}" for name, value in description.settings.items() if value != variant.get(name, value)
     ]
     argv = ["faultline", "run", description.slug, "--variant", variant_name(description.variant), *changed]
     return shlex.join([*argv, "--seed", str(description.seed), "--scale", f"{description.scale:g}"])

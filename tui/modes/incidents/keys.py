@@ -276,8 +276,8 @@ def footer(ui: UiState) -> Footer:
     state = ui.of(IncidentState)
     hidden: set[str] = set()
     if ui.screen == "run":
-        hidden |= IDLE_ACTIONS if state.going else RUNNING_ACTIONS
-    elif not state.going:
+        hidden |= IDLE_ACTIONS if state.busy else RUNNING_ACTIONS
+    elif not state.busy:
         hidden.add("stop-run")
     if state.has_no_runs:
         hidden.add("records")
@@ -285,8 +285,8 @@ def footer(ui: UiState) -> Footer:
         hidden.add("run-manual")  # there is no fault to decide on
     if state.prompt_target:
         hidden |= {"act-heal", "act-restart"}  # the whole run is frozen, so one process cannot be resumed
-    if state.cold:
+    if state.settings_locked:
         hidden.add("change-setting")
     if not state.editor:
         hidden.add("write")
-    return Footer(_FOOTER_GROUPS, hidden, labels={"change-setting": state.turn})
+    return Footer(_FOOTER_GROUPS, hidden, labels={"change-setting": state.setting_key_labels})

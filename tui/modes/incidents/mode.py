@@ -12,7 +12,7 @@ from tui.state import UiState
 
 if TYPE_CHECKING:
     from tui.modes.incidents.controller import IncidentController
-    from tui.modes.incidents.runs import Settings
+    from tui.modes.incidents.runs import RunDefaults
 
 
 class IncidentsMode(Mode["IncidentController"]):
@@ -42,7 +42,7 @@ class IncidentsMode(Mode["IncidentController"]):
     actions = keys.ACTIONS
     topics = keys.TOPICS
 
-    def __init__(self, runs_dir: Path = Path(), defaults: Settings | None = None) -> None:
+    def __init__(self, runs_dir: Path = Path(), defaults: RunDefaults | None = None) -> None:
         self._runs_dir = runs_dir
         self._defaults = defaults
 

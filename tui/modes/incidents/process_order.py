@@ -4,25 +4,25 @@ from __future__ import annotations
 
 import re
 
-from scenarios.watch.run_view import ProcessSeen, RunView
+from scenarios.watch.run_view import ObservedProcess, RunView
 
 
-def ordered_processes(run: RunView) -> list[ProcessSeen]:
+def ordered_processes(run: RunView) -> list[ObservedProcess]:
     """Return the processes in display order, or none if the run has not announced them yet."""
-    description = run.opened
+    description = run.description
     if description is None:
         return []
     # `strikes` is false for a planned fault that the run's settings disable.
     targets = [
         *(fault.target for fault in run.faults),
-        *(planned.target for planned in description.plan if planned.strikes),
+        *(planned.target for planned in description.planned_faults if planned.is_enabled),
     ]
     # `fault.who` resolves roles such as "kv.leader" to processes.
-    affected = [name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.who]
+    affected = [name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.affected]
     targeted = {*affected, *(name for target in targets for name in _processes_in_target(target))}
     clients = {member.name for member in description.processes if member.client}
 
-    def sort_key(process: ProcessSeen) -> tuple[bool, bool, str, int]:
+    def sort_key(process: ObservedProcess) -> tuple[bool, bool, str, int]:
         return process.name not in targeted, process.name not in clients, *_name_and_number(process.name)
 
     return sorted(run.processes.values(), key=sort_key)

@@ -34,21 +34,23 @@ def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState
         ui = replace(ui, pane=COMPARISON_PANE).changed(IncidentState, side="broken")
     running = new.running_view
     waiting = (
-        f"{running.card.number:02}" if running is not None and running.card is not None and running.awaits_input else ""
+        f"{running.incident.number:02}"
+        if running is not None and running.incident is not None and running.awaits_input
+        else ""
     )
     return ui if waiting == ui.waiting else replace(ui, waiting=waiting)
 
 
-def with_existing_run_choices(ui: UiState, view: IncidentView) -> UiState:
+def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
     """Return the UI state with valid selections and with the facts that the keys and footer depend on."""
     state = ui.of(IncidentState)
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
-    is_running = side in view.going
-    offers = view.runs[side].asks if is_running and side in view.runs else ()
+    is_running = side in view.running_sides
+    offers = view.runs[side].pending_faults if is_running and side in view.runs else ()
     processes = view.processes(side)
     # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
-    has_started = not is_running or side not in view.runs or view.runs[side].went_ns > 0
+    has_started = not is_running or side not in view.runs or view.runs[side].workload_start_ns > 0
     process = state.process if state.process in processes or not processes else processes[0] if has_started else ""
     offer_target = offers[0].target if offers else ""
     if offer_target != state.prompt_target and offer_target in processes:
@@ -64,9 +66,9 @@ def with_existing_run_choices(ui: UiState, view: IncidentView) -> UiState:
         editor=process if process in editors else next(iter(editors), ""),
         cold=not any(setting.live or not is_running for setting in view.settings),
         prompt_target=offer_target,
-        going=bool(view.going or view.queued_sides),
+        going=bool(view.running_sides or view.queued_sides),
         has_no_runs=view.has_no_runs,
-        has_no_faults=view.card is not None and view.card.implemented and not view.card.fault_kinds,
+        has_no_faults=view.incident is not None and view.incident.implemented and not view.incident.fault_kinds,
     )
 
 
@@ -76,12 +78,14 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
     When a run starts, a live setting replaces one that is not live. When a run ends, the selection moves to the missing
     part of the minimal fix, unless the user was trying an unrelated setting or the fix is complete.
     """
-    run_starts = view.busy and not state.going
-    run_ends = state.going and not view.busy
-    fix = dict(assignment.split("=", 1) for assignment in view.card.minimal_fix) if view.card is not None else {}
+    run_starts = view.busy and not state.busy
+    run_ends = state.busy and not view.busy
+    fix = (
+        dict(assignment.split("=", 1) for assignment in view.incident.minimal_fix) if view.incident is not None else {}
+    )
     values = view.shown_values(side)
     missing = [name for name, value in fix.items() if values.get(name) != value]
-    selected = next((setting for setting in view.settings if setting.name == state.toggle), None)
+    selected = next((setting for setting in view.settings if setting.name == state.setting), None)
     if selected is not None:
         not_live = run_starts and not selected.live and any(setting.live for setting in view.settings)
         modified = values.get(selected.name) != selected.default(side)

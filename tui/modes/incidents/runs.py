@@ -22,16 +22,17 @@ from msgspec.structs import replace
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.card.model import IncidentSpec, condition_holds, parse_setting, resolve_settings
 from scenarios.card.questions import build_questions
-from scenarios.catalog import Entry, entries, entry, errors_of_unlisted, read_all
+from scenarios.catalog import CatalogEntry as Entry
+from scenarios.catalog import errors_of_unlisted, find_entry, list_entries, scan_specs
 from scenarios.drill.effects import load_minimal_fix
-from scenarios.records import Records, RecordsBroken
+from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import variant_name
-from scenarios.seed_rows import rows
+from scenarios.seed_rows import load_report_rows
 from scenarios.verdict.report import report_row_sections, spec_sections
-from scenarios.verdict.verdicts import expected_s, find_counterpart, last_good_pair, last_runs, raw_line
+from scenarios.verdict.verdicts import estimate_duration_s, find_counterpart, last_good_pair, last_runs, raw_line
 from scenarios.watch.client import RunSession
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFinished, RunUpdate
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
@@ -42,7 +43,7 @@ SEED_BITS = 16
 STOPPED_EARLY = "it was stopped early"
 
 
-class Settings(msgspec.Struct, frozen=True):
+class RunDefaults(msgspec.Struct, frozen=True):
     """The command-line options that apply to every run of a dashboard."""
 
     seed: int | None = None  # None: random for each pair
@@ -62,7 +63,7 @@ class IncidentRuns:
         runs_dir: Path,
         on_change: Callable[[IncidentView], None],
         notify: Callable[[str, bool], None],
-        defaults: Settings,
+        defaults: RunDefaults,
     ) -> None:
         self.view = IncidentView()
         self._runs_dir = runs_dir
@@ -81,7 +82,7 @@ class IncidentRuns:
         self._idle = asyncio.Event()  # set when the previous run has shut down
         self._is_catalog_loaded = False
 
-    def know(self, view: IncidentView) -> None:
+    def publish(self, view: IncidentView) -> None:
         """Replace and publish the current view."""
         self.view = view
         self._on_change(view)
@@ -90,14 +91,14 @@ class IncidentRuns:
         """Return the view of any incident, selected or not."""
         if slug == self.view.slug:
             return self.view
-        return self._other_views[slug] if slug in self._other_views else self._initial_view(entry(slug))
+        return self._other_views[slug] if slug in self._other_views else self._initial_view(find_entry(slug))
 
     def _initial_view(self, incident: Entry) -> IncidentView:
         """Build the initial view of an incident."""
         return IncidentView(
-            card=build_incident_card(incident),
-            expected_s=typical_durations_s(incident.card, self._defaults.scale or 1.0)
-            if incident.card is not None
+            incident=build_incident_details(incident),
+            expected_s=typical_durations_s(incident.spec, self._defaults.scale or 1.0)
+            if incident.spec is not None
             else {},
         )
 
@@ -107,53 +108,54 @@ class IncidentRuns:
         if "runs" in fields:
             view = with_differences(view)
         if slug == self.view.slug:
-            self.know(view)
+            self.publish(view)
         else:
             self._other_views[slug] = view
-            self.know(replace(self.view, background_view=view if view.busy else None))
+            self.publish(replace(self.view, background_view=view if view.busy else None))
 
     # ---- catalog and stored runs ------------------------------------------------------------------------------------
 
     def publish_preliminary_catalog(self) -> None:
         """Publish a catalog without specs or verdicts, to display until `load_catalog` finishes."""
-        if not self.view.listed:
-            self.know(
+        if not self.view.catalog:
+            self.publish(
                 replace(
                     self.view,
-                    listed=tuple(
-                        build_catalog_entry(Entry(row, None), self._runs_dir, spec_loaded=False) for row in rows()
+                    catalog=tuple(
+                        build_catalog_entry(Entry(row, None), self._runs_dir, spec_loaded=False)
+                        for row in load_report_rows()
                     ),
                 )
             )
 
-    async def load(self) -> None:
+    async def load_catalog(self) -> None:
         """Load the catalog with the latest verdicts, once."""
         if not self._is_catalog_loaded:
             self._is_catalog_loaded = True
             catalog = await asyncio.to_thread(self._read_catalog)
-            self.know(replace(self.view, listed=catalog))
+            self.publish(replace(self.view, catalog=catalog))
 
     def _read_catalog(self) -> tuple[CatalogEntry, ...]:
-        specs = read_all()
+        specs = scan_specs()
         for message in errors_of_unlisted(specs):
             self._notify(message, True)
-        return tuple(build_catalog_entry(incident, self._runs_dir) for incident in entries(specs))
+        return tuple(build_catalog_entry(incident, self._runs_dir) for incident in list_entries(specs))
 
-    def turn_to(self, slug: str) -> None:
+    def select(self, slug: str) -> None:
         """Select an incident immediately, without reading its stored runs."""
         previous = self.view
         if slug == previous.slug:
             return
         if previous.slug:
-            self._other_views[previous.slug] = replace(previous, listed=(), background_view=None)
+            self._other_views[previous.slug] = replace(previous, catalog=(), background_view=None)
         view = self._view_of(slug)
         background_view = previous if previous.busy else previous.background_view if not view.busy else None
         self._loaded_slug = ""
-        self.know(replace(view, listed=previous.listed, background_view=background_view))
+        self.publish(replace(view, catalog=previous.catalog, background_view=background_view))
 
-    async def look(self, slug: str) -> None:
+    async def select_and_load(self, slug: str) -> None:
         """Select an incident and read its stored runs."""
-        self.turn_to(slug)
+        self.select(slug)
         await self.load_stored_runs(slug)
 
     async def load_stored_runs(self, slug: str) -> None:
@@ -167,18 +169,22 @@ class IncidentRuns:
             session_runs = {side: run for side, run in view.runs.items() if not view.is_from_earlier_session(side)}
             self._update_view(
                 slug,
-                runs={side: run for side, run in stored_runs.items() if side not in (*view.going, *view.queued_sides)}
+                runs={
+                    side: run
+                    for side, run in stored_runs.items()
+                    if side not in (*view.running_sides, *view.queued_sides)
+                }
                 | session_runs,
                 stored_runs_loaded=True,
             )
 
     def _read_last_runs(self, slug: str) -> dict[str, RunView]:
-        incident = entry(slug)
+        incident = find_entry(slug)
         runs: dict[str, RunView] = {}
-        if incident.card is not None:
+        if incident.spec is not None:
             for side, last in last_runs(self._runs_dir, slug).items():
                 try:
-                    runs[side] = fold_all(RunView(), load_updates(incident.card, last.run_dir))
+                    runs[side] = apply_updates(RunView(), load_updates(incident.spec, last.run_dir))
                 except FaultlineError as error:
                     self._notify(f"{last.run_dir}: {error}", True)
         return runs
@@ -187,9 +193,9 @@ class IncidentRuns:
         """Show finished runs of one incident. Raise `UsageError` if a path is not a run directory."""
         finished = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
         slug = finished[0][0].slug
-        self.turn_to(slug)
+        self.select(slug)
         self._loaded_slug = slug
-        session_run_dirs = self.view.ours - {str(run_dir) for run_dir in run_dirs}
+        session_run_dirs = self.view.session_run_dirs - {str(run_dir) for run_dir in run_dirs}
         self._update_view(
             slug, runs={side: run for _, side, run in finished}, overrides={}, manual_sides=(), ours=session_run_dirs
         )
@@ -252,7 +258,11 @@ class IncidentRuns:
         self._is_cancelled = False
         before = self._view_of(slug)
         min_scale = max(
-            (retry_scale(run.opened.scale) for run in before.runs.values() if run.timed_out and run.opened is not None),
+            (
+                retry_scale(run.description.scale)
+                for run in before.runs.values()
+                if run.timed_out and run.description is not None
+            ),
             default=0.0,
         )
         kept_runs = {side: run for side, run in before.runs.items() if side not in requested}
@@ -264,7 +274,7 @@ class IncidentRuns:
             if self._defaults.seed is not None
             else before.seed_to_keep(requested) or 1 + secrets.randbits(SEED_BITS)
         )
-        groups = [[side] for side in requested] if spec.scenario.alone else [requested]
+        groups = [[side] for side in requested] if spec.scenario.must_run_alone else [requested]
         self._idle.clear()
         try:
             scale = max(
@@ -272,7 +282,8 @@ class IncidentRuns:
                 spec.demo.scale if hold_workload and spec.demo is not None else 0.0,
             )
             measured = {
-                side: await asyncio.to_thread(expected_s, self._runs_dir, slug, side, scale) for side in requested
+                side: await asyncio.to_thread(estimate_duration_s, self._runs_dir, slug, side, scale)
+                for side in requested
             }
             self._update_view(
                 slug,
@@ -284,8 +295,8 @@ class IncidentRuns:
                 scale=scale,
                 backends=self._defaults.backends,
                 without=without,
-                waits=hold_workload,
-                by_hand=manual or answers is not None,
+                waits_for_go=hold_workload,
+                is_manual=manual or answers is not None,
                 answers=answers,
             )
             for group in groups:
@@ -314,7 +325,7 @@ class IncidentRuns:
     def _has_faults(self, slug: str, side: str, spec: IncidentSpec) -> bool:
         """Return whether a side's next run would inject any of the spec's faults."""
         settings = (f"{name}={value}" for name, value in self._view_of(slug).overrides.get(side, {}).items())
-        return any(condition_holds(fault.when, resolve_settings(spec, side, settings)) for fault in spec.fault)
+        return any(condition_holds(fault.when, resolve_settings(spec, side, settings)) for fault in spec.faults)
 
     async def _choose_scale(self, spec: IncidentSpec, min_scale: float) -> float:
         """Return the time scale for both sides. A measured scale is at least `min_scale`, which earlier runs needed."""
@@ -341,7 +352,7 @@ class IncidentRuns:
         self._update_view(
             request.slug,
             queued_sides=tuple(other for other in view.queued_sides if other != side),
-            going=(*view.going, side),
+            going=(*view.running_sides, side),
         )
         run = RunView()
         self.latest_runs[request.slug, side] = run
@@ -352,24 +363,26 @@ class IncidentRuns:
             elif side in self._released_sides:
                 session.submit(GO)
             async for batch in session.updates():
-                run = fold_all(run, batch)
+                run = apply_updates(run, batch)
                 self._handle_events(side, batch)
                 self._store_run(request.slug, side, run)
             if run.outcome is None:
-                self._store_run(request.slug, side, replace(run, lost=STOPPED_EARLY, asks=()))
+                self._store_run(request.slug, side, replace(run, lost_reason=STOPPED_EARLY, pending_faults=()))
         except FaultlineError as error:
-            self._store_run(request.slug, side, replace(run, lost=str(error), asks=()))
+            self._store_run(request.slug, side, replace(run, lost_reason=str(error), pending_faults=()))
             self._notify(f"{variant_name(side)}: {error}", True)
         finally:
             await self._close_session(side)
             self._update_view(
-                request.slug, going=tuple(other for other in self._view_of(request.slug).going if other != side)
+                request.slug, going=tuple(other for other in self._view_of(request.slug).running_sides if other != side)
             )
 
     def _store_run(self, slug: str, side: str, run: RunView) -> None:
         self.latest_runs[slug, side] = run
         view = self._view_of(slug)
-        session_run_dirs = view.ours if run.opened is None else view.ours | {run.opened.run_dir}
+        session_run_dirs = (
+            view.session_run_dirs if run.description is None else view.session_run_dirs | {run.description.run_dir}
+        )
         self._update_view(slug, runs={**view.runs, side: run}, ours=session_run_dirs)
 
     async def _close_session(self, side: str) -> None:
@@ -386,20 +399,20 @@ class IncidentRuns:
                     command = self._unanswered_commands.pop((side, request))
                     self._notify(text if ok or text.startswith(command) else f"{command}: {text}", not ok)
                 case RunFinished(outcome=outcome):
-                    updated = build_catalog_entry(entry(outcome.slug), self._runs_dir)
-                    self.know(
+                    updated = build_catalog_entry(find_entry(outcome.slug), self._runs_dir)
+                    self.publish(
                         replace(
                             self.view,
-                            listed=tuple(updated if old.slug == updated.slug else old for old in self.view.listed),
+                            catalog=tuple(updated if old.slug == updated.slug else old for old in self.view.catalog),
                         )
                     )
 
     def send_command(self, slug: str, side: str, text: str) -> None:
         """Send a command to a run. Raise `UsageError` unless the run is in progress."""
         view = self._view_of(slug)
-        if side not in self._sessions and side in (*view.going, *view.queued_sides):
+        if side not in self._sessions and side in (*view.running_sides, *view.queued_sides):
             raise UsageError(f"the {variant_name(side)} run is still starting")
-        if side not in view.going:
+        if side not in view.running_sides:
             raise UsageError(f"no {variant_name(side)} run is in progress: press b, c or v to start one")
         self._unanswered_commands[side, self._sessions[side].submit(text)] = text
 
@@ -441,66 +454,72 @@ class IncidentRuns:
 def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:
     """Return each side's typical workload duration at `scale`, where the spec records one."""
     return {
-        side: duration_s * scale for side, duration_s in zip(SIDES, spec.scenario.usual_s, strict=True) if duration_s
+        side: duration_s * scale
+        for side, duration_s in zip(SIDES, spec.scenario.typical_durations_s, strict=True)
+        if duration_s
     }
 
 
 def _implemented_spec(slug: str) -> IncidentSpec:
-    incident = entry(slug)
-    if incident.card is None:
-        raise UsageError(incident.wrong or "this incident is not implemented yet")
-    return incident.card
+    incident = find_entry(slug)
+    if incident.spec is None:
+        raise UsageError(incident.error or "this incident is not implemented yet")
+    return incident.spec
 
 
 def _finished_run(run_dir: Path) -> tuple[IncidentDetails, str, RunView]:
     """Load a run directory and return its incident, side and run. Raise `UsageError` if it is invalid."""
     try:
         params = Records(run_dir).params()
-        incident = entry(params.slug)
-        if incident.card is None:
+        incident = find_entry(params.slug)
+        if incident.spec is None:
             raise UsageError(f"{run_dir} is a run of {params.slug}, which is not implemented in this version")
-        return build_incident_card(incident), params.variant, fold_all(RunView(), load_updates(incident.card, run_dir))
-    except RecordsBroken as broken:
+        return (
+            build_incident_details(incident),
+            params.variant,
+            apply_updates(RunView(), load_updates(incident.spec, run_dir)),
+        )
+    except RecordsDamaged as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
 
 
 def build_catalog_entry(incident: Entry, runs_dir: Path, *, spec_loaded: bool = True) -> CatalogEntry:
     """Build a catalog entry. Until its spec is loaded, an incident is assumed to be implemented."""
     row = incident.row
-    last = last_runs(runs_dir, incident.row.slug) if incident.card is not None else {}
+    last = last_runs(runs_dir, incident.row.slug) if incident.spec is not None else {}
     return CatalogEntry(
         row.n,
         row.slug,
         row.family,
         row.mechanism,
         incident.title,
-        incident.card is not None or not spec_loaded,
-        last={side: last_run.verdict for side, last_run in last.items()},
+        incident.spec is not None or not spec_loaded,
+        last_verdicts={side: last_run.verdict for side, last_run in last.items()},
         errors={side: last_run.error for side, last_run in last.items() if last_run.error},
-        spec_error=incident.wrong,
+        spec_error=incident.error,
     )
 
 
-def build_incident_card(incident: Entry) -> IncidentDetails:
+def build_incident_details(incident: Entry) -> IncidentDetails:
     """Extract what the screens need from an incident, which may have only a report and no spec."""
     row = incident.row
-    spec = incident.card
+    spec = incident.spec
     if spec is None:
         return IncidentDetails(
-            row.slug, row.n, incident.title, False, report_row_sections(row), spec_error=incident.wrong
+            row.slug, row.n, incident.title, False, report_row_sections(row), spec_error=incident.error
         )
     settings = tuple(
         SettingInfo(
             setting.name,
             setting.values,
             setting.broken,
-            setting.canonical,
-            setting.hot,
+            setting.fixed,
+            setting.is_live,
             setting.help,
             setting.formerly,
-            setting.late,
+            setting.live_caveat,
         )
-        for setting in spec.toggle
+        for setting in spec.settings
     )
     return IncidentDetails(
         row.slug,
@@ -512,14 +531,16 @@ def build_incident_card(incident: Entry) -> IncidentDetails:
         lesson=" ".join(spec.drill.lesson.split()),
         root_cause=spec.drill.right,
         window=spec.window.what if spec.window is not None else "",
-        runs_sequentially=spec.scenario.alone,
-        symptoms=tuple(observable.what for observable in spec.observable),
+        runs_sequentially=spec.scenario.must_run_alone,
+        symptoms=tuple(observable.what for observable in spec.observables),
         fault_kinds=tuple(
-            dict.fromkeys(step.do for step in spec.fault if condition_holds(step.when, spec.variant_settings("broken")))
+            dict.fromkeys(
+                step.do for step in spec.faults if condition_holds(step.when, spec.variant_settings("broken"))
+            )
         ),
         questions=build_questions(spec),
-        references=spec.seed.real_world,
+        references=spec.report.real_world,
         demo=spec.demo,
-        violation_rule=spec.verdict.bad,
+        violation_rule=spec.verdict.violation_rule,
         minimal_fix=load_minimal_fix(row.slug),
     )

@@ -37,7 +37,9 @@ class IncidentSearch:
         if typed is None or typed.value == prompt.value:
             return
         matches = [
-            entry.slug for entry in self._store.get(IncidentView).listed if _matches(entry, typed.value.lower().split())
+            entry.slug
+            for entry in self._store.get(IncidentView).catalog
+            if _matches(entry, typed.value.lower().split())
         ]
         if typed.value.strip() and matches and self._store.ui.of(IncidentState).slug != matches[0]:
             self._go_to(matches[0])

@@ -12,10 +12,10 @@ def describe_interrupted_runs(view: IncidentView) -> str:
     running = view.running_view
     if running is None or running.is_shutting_down:
         return ""
-    sides = (*running.going, *running.queued_sides)
+    sides = (*running.running_sides, *running.queued_sides)
     subject = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"
     remaining_s = sum(map(running.remaining_s, running.queued_sides)) + max(
-        map(running.remaining_s, running.going), default=0
+        map(running.remaining_s, running.running_sides), default=0
     )
     remaining = f" ({remaining_s:.0f} s remaining)" if remaining_s >= 1 else ""
     return f"{subject} of {running.slug} will stop without a verdict{remaining}."
@@ -26,4 +26,4 @@ def summarize_verdicts(view: IncidentView) -> str:
     results = [
         short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
     ]
-    return f"{view.card.number:02} {', '.join(results)}" if view.card is not None and results else ""
+    return f"{view.incident.number:02} {', '.join(results)}" if view.incident is not None and results else ""

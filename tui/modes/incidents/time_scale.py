@@ -39,14 +39,14 @@ def measure_core_share() -> float:
     return _CPU_PROBE_S / max(_CPU_PROBE_S, time.perf_counter() - started_s)
 
 
-def incident_scale(latency_ms: float) -> int:
+def scale_for_latency(latency_ms: float) -> int:
     """Return the scale at which the shortest incident window (100 ms) is five times the wake-up latency."""
     return next((scale for scale in (1, 2, 4, 8) if latency_ms <= 20.0 * scale), 16)
 
 
 def measure_scale(share_needed: float = 0.0) -> int:
     """Measure the load and return the scale to use. `share_needed` is each process's core share at scale 1."""
-    return scale_for(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
+    return capped_scale(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 
 def measure_uncapped_scale(share_needed: float = 0.0) -> int:
@@ -70,7 +70,7 @@ def overload_warning(scale: float, share_needed: float = 0.0) -> str:
     return f"high CPU load may have affected this run: retry, or use --scale {needed}" if needed > scale else ""
 
 
-def scale_for(latency_ms: float, share: float, share_needed: float = 0.0) -> int:
+def capped_scale(latency_ms: float, share: float, share_needed: float = 0.0) -> int:
     """Return the needed scale, capped at 8. It is 1 on a machine with an idle core."""
     return min(_SCALE_MAX, scale_needed(latency_ms, share, share_needed))
 
@@ -79,4 +79,4 @@ def scale_needed(latency_ms: float, share: float, share_needed: float = 0.0) -> 
     """Return the scale, up to 16, that this wake-up latency and core share require."""
     minimum = 1 if share >= _SHARE_MIN else _SCALE_FOR_LOW_SHARE
     scale_for_share = next((scale for scale in (1, 2, 4, 8) if share * scale >= share_needed), 16)
-    return max(minimum, scale_for_share, incident_scale(latency_ms))
+    return max(minimum, scale_for_share, scale_for_latency(latency_ms))

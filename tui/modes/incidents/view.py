@@ -15,7 +15,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.card.demo import Demo
+from scenarios.card.demo import DemoSpec
 from scenarios.card.questions import Questions
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.watch.differences import Differences, bad_in_both_runs, compare_runs
@@ -50,7 +50,7 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     mechanism: str
     title: str
     implemented: bool
-    last: dict[str, str] = {}
+    last_verdicts: dict[str, str] = {}
     errors: dict[str, str] = {}
     spec_error: str = ""
 
@@ -108,13 +108,13 @@ class IncidentDetails(msgspec.Struct, frozen=True):
     fault_kinds: tuple[str, ...] = ()  # the distinct kinds of fault in the broken run
     questions: Questions = Questions()  # the demo's multiple-choice questions
     references: tuple[str, ...] = ()  # articles and real-world occurrences
-    demo: Demo | None = None  # the spec's [demo] section
+    demo: DemoSpec | None = None  # the spec's [demo] section
     violation_rule: str = ""  # the oracle's rule that the broken run is expected to violate
     minimal_fix: tuple[str, ...] = ()  # as NAME=VALUE
 
     def missing_fix(self, outcome: Outcome) -> list[str]:
         """Return the settings of the minimal fix that a run lacked, as NAME=VALUE."""
-        actual = {f"{name}={value}" for name, value in outcome.toggles.items()}
+        actual = {f"{name}={value}" for name, value in outcome.settings.items()}
         return [assignment for assignment in self.minimal_fix if assignment not in actual]
 
     def why_not_comparable(self, broken: Outcome, fixed: Outcome) -> str:
@@ -123,11 +123,11 @@ class IncidentDetails(msgspec.Struct, frozen=True):
             return f"different seeds ({broken.seed} and {fixed.seed})"
         if broken.scale != fixed.scale:
             return f"different time scales (×{broken.scale:g} and ×{fixed.scale:g})"
-        if broken.by_hand != fixed.by_hand:
-            return f"the {'broken' if broken.by_hand else 'fixed'} run was modified manually"
+        if broken.manual_action_log != fixed.manual_action_log:
+            return f"the {'broken' if broken.manual_action_log else 'fixed'} run was modified manually"
         for side, outcome in zip(SIDES, (broken, fixed), strict=True):
             for setting in self.settings:
-                actual = outcome.toggles.get(setting.name, "")
+                actual = outcome.settings.get(setting.name, "")
                 if setting.former_values.get(actual, actual) != setting.default(side):
                     return f"the {variant_name(side)} run had {setting.name}={actual}"
         return ""
@@ -152,14 +152,14 @@ class IncidentView(ModeView, frozen=True):
         baseline_violations: The violation count of the latest broken run with default settings.
     """
 
-    listed: tuple[CatalogEntry, ...] = ()
-    card: IncidentDetails | None = None
+    catalog: tuple[CatalogEntry, ...] = ()
+    incident: IncidentDetails | None = None
     runs: dict[str, RunView] = {}
-    going: tuple[str, ...] = ()
+    running_sides: tuple[str, ...] = ()
     queued_sides: tuple[str, ...] = ()
     overrides: dict[str, dict[str, str]] = {}
     manual_sides: tuple[str, ...] = ()
-    ours: frozenset[str] = frozenset()
+    session_run_dirs: frozenset[str] = frozenset()
     differences: Differences | None = None
     background_view: IncidentView | None = None
     expected_s: dict[str, float] = {}
@@ -168,48 +168,51 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def slug(self) -> str:
-        return self.card.slug if self.card is not None else ""
+        return self.incident.slug if self.incident is not None else ""
 
     @property
     def busy(self) -> bool:
         """Whether a run of this incident is in progress or queued."""
-        return bool(self.going or self.queued_sides)
+        return bool(self.running_sides or self.queued_sides)
 
     def accepts_commands(self, side: str) -> bool:
         """Return whether a side's run accepts commands. It stops accepting them when its workload ends."""
         run = self.runs.get(side)
-        return side in self.going and not (run is not None and (run.over or run.phase == "ending"))
+        return side in self.running_sides and not (run is not None and (run.is_over or run.phase == "ending"))
 
     @property
     def is_shutting_down(self) -> bool:
         """Whether all active runs have finished and are only shutting down."""
         return (
-            bool(self.going)
+            bool(self.running_sides)
             and not self.queued_sides
-            and all(side in self.runs and self.runs[side].over for side in self.going)
+            and all(side in self.runs and self.runs[side].is_over for side in self.running_sides)
         )
 
     @property
     def awaits_input(self) -> bool:
         """Whether a manual run is frozen and waiting for input."""
-        return any(self.runs[side].asks for side in self.going if side in self.runs)
+        return any(self.runs[side].pending_faults for side in self.running_sides if side in self.runs)
 
     @property
     def has_no_runs(self) -> bool:
         """Whether the incident has no stored, active or queued run."""
         return (
-            self.stored_runs_loaded and self.card is not None and self.card.implemented and not (self.runs or self.busy)
+            self.stored_runs_loaded
+            and self.incident is not None
+            and self.incident.implemented
+            and not (self.runs or self.busy)
         )
 
     @property
     def expected_both_s(self) -> float:
         """The expected time to run both sides to their verdicts, or 0 if unknown."""
         durations_s = [self.expected_s.get(side, 0.0) for side in SIDES]
-        if self.card is None or not all(durations_s):
+        if self.incident is None or not all(durations_s):
             return 0.0
         return (
             sum(durations_s) + len(durations_s) * RUN_OVERHEAD_S
-            if self.card.runs_sequentially
+            if self.incident.runs_sequentially
             else max(durations_s) + RUN_OVERHEAD_S
         )
 
@@ -219,7 +222,7 @@ class IncidentView(ModeView, frozen=True):
         return max(
             0.0,
             self.expected_s.get(side, 0.0)
-            - (run.workload_elapsed_s if run is not None and side in self.going else 0.0),
+            - (run.workload_elapsed_s if run is not None and side in self.running_sides else 0.0),
         )
 
     @property
@@ -240,7 +243,7 @@ class IncidentView(ModeView, frozen=True):
     def is_from_earlier_session(self, side: str) -> bool:
         """Return whether a side's displayed run is from an earlier session."""
         run = self.runs.get(side)
-        return run is not None and run.opened is not None and run.opened.run_dir not in self.ours
+        return run is not None and run.description is not None and run.description.run_dir not in self.session_run_dirs
 
     @property
     def pair(self) -> tuple[Outcome, Outcome] | None:
@@ -249,18 +252,18 @@ class IncidentView(ModeView, frozen=True):
         if (
             broken is None
             or fixed is None
-            or self.card is None
+            or self.incident is None
             or self.is_from_earlier_session("broken") != self.is_from_earlier_session("canonical")
         ):
             return None
         if len({{*self.runs[side].answers} == {NO_FAULT} for side in SIDES}) > 1:
             return None  # only one run skipped its faults
-        return None if self.card.why_not_comparable(broken, fixed) else (broken, fixed)
+        return None if self.incident.why_not_comparable(broken, fixed) else (broken, fixed)
 
     @property
     def has_mismatched_runs(self) -> bool:
         """Whether the displayed runs differ in seed or time scale, or only one is from this session."""
-        descriptions = {side: run.opened for side, run in self.runs.items() if run.opened is not None}
+        descriptions = {side: run.description for side, run in self.runs.items() if run.description is not None}
         return (
             len(
                 {
@@ -273,8 +276,8 @@ class IncidentView(ModeView, frozen=True):
 
     def current_values(self, side: str) -> dict[str, str]:
         """Return the setting values of a side's run in progress, or else of its next run."""
-        if self.accepts_commands(side) and side in self.runs and self.runs[side].toggles:
-            return self.runs[side].toggles
+        if self.accepts_commands(side) and side in self.runs and self.runs[side].settings:
+            return self.runs[side].settings
         return {
             setting.name: self.overrides.get(side, {}).get(setting.name, setting.default(side))
             for setting in self.settings
@@ -288,9 +291,9 @@ class IncidentView(ModeView, frozen=True):
     def shown_values(self, side: str) -> dict[str, str]:
         """Return the setting values of the displayed run, or of a run that is starting, or else the defaults."""
         run = self.runs.get(side)
-        if run is not None and run.toggles:
-            return run.toggles
-        if side in (*self.going, *self.queued_sides):
+        if run is not None and run.settings:
+            return run.settings
+        if side in (*self.running_sides, *self.queued_sides):
             return self.current_values(side)
         return {setting.name: setting.default(side) for setting in self.settings}
 
@@ -302,7 +305,7 @@ class IncidentView(ModeView, frozen=True):
     def overrides_were_run(self, side: str) -> bool:
         """Return whether a side has overrides and its latest finished run already used them."""
         run = self.runs.get(side)
-        return side in self.overrides and run is not None and run.over and self.current_values(side) == run.toggles
+        return side in self.overrides and run is not None and run.is_over and self.current_values(side) == run.settings
 
     def seed_to_keep(self, sides: Sequence[str]) -> int:
         """Return the seed that keeps the next run of `sides` comparable, or 0 if any seed will do.
@@ -313,9 +316,9 @@ class IncidentView(ModeView, frozen=True):
         modified = len(sides) == 1 and self.current_values(sides[0]) != self.shown_values(sides[0])
         compared = [*(side for side in self.runs if side not in sides), *(sides if modified else ())]
         seeds = (
-            run.opened.seed
+            run.description.seed
             for side in compared
-            if (run := self.runs.get(side)) and run.opened and not self.is_from_earlier_session(side)
+            if (run := self.runs.get(side)) and run.description and not self.is_from_earlier_session(side)
         )
         return next(seeds, 0)
 
@@ -326,17 +329,19 @@ class IncidentView(ModeView, frozen=True):
         """
         run = self.runs.get(side)
         minimal_fix = (
-            dict(assignment.split("=", 1) for assignment in self.card.minimal_fix) if self.card is not None else {}
+            dict(assignment.split("=", 1) for assignment in self.incident.minimal_fix)
+            if self.incident is not None
+            else {}
         )
         if (
             run is None
-            or not run.over
+            or not run.is_over
             or not run.answers
             or self.overrides.get(side)
             or setting_name not in minimal_fix
         ):
             return {}
-        return {name: value for name, value in minimal_fix.items() if run.toggles.get(name) == value}
+        return {name: value for name, value in minimal_fix.items() if run.settings.get(name) == value}
 
     def late_fix(self, run: RunView) -> tuple[str, str]:
         """Return a fix that was applied in the middle of a run and its limitation, or two empty strings.
@@ -346,7 +351,11 @@ class IncidentView(ModeView, frozen=True):
         set_mid_run = {fault.target for fault in run.faults if fault.do == "set"}
         for setting in self.settings:
             assignment = f"{setting.name}={setting.fixed}"
-            if setting.late_limitation and assignment in set_mid_run and run.toggles.get(setting.name) == setting.fixed:
+            if (
+                setting.late_limitation
+                and assignment in set_mid_run
+                and run.settings.get(setting.name) == setting.fixed
+            ):
                 return assignment, setting.late_limitation
         return "", ""
 
@@ -356,7 +365,7 @@ class IncidentView(ModeView, frozen=True):
 
     def editors(self, side: str) -> tuple[str, ...]:
         """Return the displayed run's collaborative text editors, the processes that the user can type into."""
-        description = self.runs[side].opened if side in self.runs else None
+        description = self.runs[side].description if side in self.runs else None
         return (
             tuple(member.name for member in description.processes if member.editor) if description is not None else ()
         )
@@ -364,11 +373,11 @@ class IncidentView(ModeView, frozen=True):
     @property
     def settings(self) -> tuple[SettingInfo, ...]:
         """The settings of the selected incident."""
-        return self.card.settings if self.card is not None else ()
+        return self.incident.settings if self.incident is not None else ()
 
     def urgent_parts(self) -> tuple[object, ...]:
         runs = tuple((side, tuple(run.processes)) for side, run in self.runs.items())
-        return self.card, runs, self.differences is None
+        return self.incident, runs, self.differences is None
 
 
 EMPTY_INCIDENT_VIEW = IncidentView()
@@ -382,15 +391,15 @@ def with_differences(view: IncidentView) -> IncidentView:
     outcome = view.runs["broken"].outcome if "broken" in view.runs else None
     if (
         outcome is not None
-        and not outcome.by_hand
-        and all(outcome.toggles.get(setting.name) == setting.broken for setting in view.settings)
+        and not outcome.manual_action_log
+        and all(outcome.settings.get(setting.name) == setting.broken for setting in view.settings)
     ):
         view = msgspec.structs.replace(view, baseline_violations=outcome.violations.count)
     if view.pair is None:
         return msgspec.structs.replace(view, differences=None)
     broken, fixed = (view.runs[side] for side in SIDES)
     fault_effects = bad_in_both_runs(broken, fixed)
-    runs = {side: msgspec.structs.replace(run, struck=fault_effects) for side, run in view.runs.items()}
+    runs = {side: msgspec.structs.replace(run, bad_in_both=fault_effects) for side, run in view.runs.items()}
     return msgspec.structs.replace(
-        view, runs=runs, differences=compare_runs(broken, fixed, view.card.minimal_fix if view.card else ())
+        view, runs=runs, differences=compare_runs(broken, fixed, view.incident.minimal_fix if view.incident else ())
     )

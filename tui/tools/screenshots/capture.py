@@ -59,9 +59,9 @@ async def capture_dashboard(
         session, view, ui or UiState(), staging=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged)))
     )
     if incidents is not None:
-        app.context.controller(IncidentsMode).runs.know(incidents)
+        app.context.controller(IncidentsMode).runs.publish(incidents)
     if drill is not None:
-        drill.changed(drill.view)
+        drill.on_change(drill.view)
     async with app.run_test(size=size) as pilot:
         await wait_until_painted(app, pilot)
         for key in keys:

@@ -73,7 +73,7 @@ def test_user_and_password_grant_only_the_needed_access(tmp_path: Path) -> None:
         f"{USER}:guessed@": ProbeResult(
             f"etcd at {where} rejected the request: etcdserver: authentication failed, invalid user ID or password"
         ),
-        f"{USER}:{ENCODED}@": ProbeResult(least_ms=1_000),
+        f"{USER}:{ENCODED}@": ProbeResult(min_ttl_ms=1_000),
     }
 
 
@@ -99,7 +99,7 @@ def test_mutual_tls_checks_both_certificates(tmp_path: Path) -> None:
         }
         wait_until_listening(url)
         found = {
-            name: finding.refused
+            name: finding.error
             for name, finding in probe_backends(
                 {name: ProbeRequest("etcd", (url,), 1) for name, url in ours.items()}
             ).items()

@@ -32,7 +32,7 @@ async def pair(tmp_path: Path) -> AsyncIterator[tuple[RedisClient, RedisClient]]
 
 async def test_writes_replicate_to_the_replica(pair: tuple[RedisClient, RedisClient]) -> None:
     first, second = pair
-    assert (await first.primary(), await second.primary()) == (True, False)
+    assert (await first.is_primary(), await second.is_primary()) == (True, False)
     assert await first.script_on_replicas(SET, ("k",), "v", replicas=1, timeout_ms=20_000) == ("OK", 1)
     assert await second.get("k") == "v"
 
@@ -40,7 +40,7 @@ async def test_writes_replicate_to_the_replica(pair: tuple[RedisClient, RedisCli
 async def test_promoted_replica_diverges_from_its_primary(pair: tuple[RedisClient, RedisClient]) -> None:
     first, second = pair
     await second.promote()
-    assert (await first.primary(), await second.primary()) == (True, True)
+    assert (await first.is_primary(), await second.is_primary()) == (True, True)
     await second.script(SET, ("k",), "theirs")
     _, replicas = await first.script_on_replicas(SET, ("k",), "ours", replicas=1, timeout_ms=1)
     assert replicas == 0

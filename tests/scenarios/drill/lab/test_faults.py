@@ -35,7 +35,7 @@ def test_the_same_seed_makes_the_same_drill_with_one_right_answer(seed: int, lev
     plan = plan_lab_drill(seed, level)
     assert plan_lab_drill(seed, level) == plan
     assert len({*plan.choice_texts}) == len(plan.choice_texts) == LEVELS[level].choice_count
-    assert {plan.right, FALSE_ALARM_TEXT} <= {*plan.choice_texts}
+    assert {plan.root_cause, FALSE_ALARM_TEXT} <= {*plan.choice_texts}
     assert [batch.affected for batch in plan.batches][:2] == [False, False]
     assert any(batch.affected for batch in plan_lab_drill(seed, level, batches=1).batches)
 
@@ -45,7 +45,7 @@ def test_the_debrief_says_why_each_wrong_answer_is_wrong(seed: int) -> None:
     about, plan = build_spec(seed), plan_lab_drill(seed, 3)
     wrong = [choice.id for choice in plan.choices if choice.id not in (plan.root_cause_id, FALSE_ALARM.id)]
     assert all(explain_wrong_diagnosis(about, answer) for answer in wrong)
-    assert about.drill.right == plan.right
+    assert about.drill.right == plan.root_cause
 
 
 @pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
@@ -58,11 +58,12 @@ def test_no_hint_gives_away_the_answer(seed: int) -> None:
 def test_mitigations_are_set_like_incident_settings() -> None:
     about, plan = build_spec(1), plan_lab_drill(1, 2)
     assert [
-        parse_action(f"set {line}", about, plan.choices).what for line in ("repair yes", "Replace N3", "transfer=n2")
+        parse_action(f"set {line}", about, plan.choices).argument
+        for line in ("repair yes", "Replace N3", "transfer=n2")
     ] == [
         "repair=yes",
         "replace=n3",
         "transfer=n2",
     ]
-    assert parse_action("restart n3", about, plan.choices).what == "n3"
-    assert {"no", *NODES} == {*about.toggle[1].values}
+    assert parse_action("restart n3", about, plan.choices).argument == "n3"
+    assert {"no", *NODES} == {*about.settings[1].values}

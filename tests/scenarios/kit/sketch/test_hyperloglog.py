@@ -85,7 +85,7 @@ def test_merging_different_seeds_is_rejected_unless_unchecked() -> None:
     sketches = [counted([1], seed=seed) for seed in (1, 2)]
     with pytest.raises(Incompatible, match="2 different hash seeds"):
         merge_sketches(sketches)
-    assert merge_sketches(sketches, ask_seeds=False).estimate == 2
+    assert merge_sketches(sketches, check_seeds=False).estimate == 2
 
 
 @pytest.mark.parametrize("precision", [10, 12, 14])

@@ -24,7 +24,7 @@ def counted(precision: int, seed: int) -> HyperLogLog:
 @pytest.mark.parametrize("precision", PRECISIONS)
 def test_hyperloglog_matches_the_reference(precision: int) -> None:
     theirs, one, other = PEERS["cardinalities"][str(precision)], counted(precision, 1), counted(precision, 2)
-    both = merge_sketches([one, other], ask_seeds=False)
+    both = merge_sketches([one, other], check_seeds=False)
     assert (digest(one.registers), digest(both.registers)) == (theirs["registers"], theirs["merged with another seed"])
     # Same registers, different estimator: the reference corrects its bias with tables.
     assert one.estimate == pytest.approx(theirs["estimate"], rel=one.error)

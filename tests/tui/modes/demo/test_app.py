@@ -10,7 +10,7 @@ import pytest
 
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
-from scenarios.catalog import load
+from scenarios.catalog import load_incident
 from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
@@ -50,12 +50,12 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
     changed = asyncio.Event()
     app.store.listen(changed.set)
     async with app.run_test(size=(80, 24)) as pilot:
-        while not (app.store.ui.of(DemoState).elapsed_s and app.store.get(IncidentView).card):
+        while not (app.store.ui.of(DemoState).elapsed_s and app.store.get(IncidentView).incident):
             changed.clear()
             await changed.wait()
         monkeypatch.undo()
         await painted(pilot)
-        demo = load("stale-lock-holder").card.demo
+        demo = load_incident("stale-lock-holder").spec.demo
         assert demo is not None
         assert demo.question in text_of(app, "stage")
         assert not app.complaints
@@ -82,14 +82,14 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
     async with app.run_test(size=(80, 24)) as pilot:
         await until(lambda known: len(known.runs) == 2 and all(run.phase == "waiting" for run in known.runs.values()))
         await painted(pilot)
-        card = load("stale-lock-holder").card
+        card = load_incident("stale-lock-holder").spec
         assert card.demo is not None
         assert card.demo.question in text_of(app, "stage")
         await pilot.press("n")
         await until(lambda known: known.runs["broken"].outcome)
         assert app.store.get(IncidentView).runs["canonical"].phase == "waiting"
         await painted(pilot)
-        harm = next(sentence.says for sentence in card.demo.say if sentence.on == "counter > 0")
+        harm = next(sentence.text for sentence in card.demo.captions if sentence.on == "counter > 0")
         assert harm.format(number=10) in " ".join(text_of(app, "narrator").split())
         await pilot.press("n", "n")
         await until(lambda known: known.differences)

@@ -186,7 +186,7 @@ async def test_restart_hides_the_aborted_runs() -> None:
     await stage.press("n", "n", "n")
     stage.keyboard.press("A")
     await asyncio.sleep(0)
-    broken = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
+    broken = replace(over.runs["broken"], outcome=None, lost_reason="it was stopped early")
     stage.store.publish(replace(over, runs={"broken": broken}))
     shown = [
         MODES.load_selector(pane)(stage.store.get(IncidentView), stage.store.ui, 80, 18)
@@ -239,7 +239,7 @@ async def test_quit_needs_confirmation() -> None:
     assert stage.left == 0
     await stage.press("q")
     assert stage.left == 1
-    stage.store.publish(IncidentView(going=("broken",)))  # then it is asked what ends with it, as everywhere
+    stage.store.publish(IncidentView(running_sides=("broken",)))  # then it is asked what ends with it, as everywhere
     await stage.press("p", "q")
     assert stage.left == 2
     stage.close()

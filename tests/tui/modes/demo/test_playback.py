@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.records import RecordsBroken
+from scenarios.records import RecordsDamaged
 from scenarios.watch import description
 from tests.tui.golden.recorded_runs import initial_incident_view, load_recorded_runs
 from tui.modes.demo.playback import PairPlayback
@@ -44,7 +44,7 @@ async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Fro
     playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, time_scale=FAST))
     await front.until_told()
     assert {run.phase for run in front.view.runs.values()} == {"waiting"}
-    assert not any(run.went_ns for run in front.view.runs.values())
+    assert not any(run.workload_start_ns for run in front.view.runs.values())
     playback.start_side("broken")
     while front.view.runs["broken"].outcome is None:
         await front.until_told()
@@ -71,7 +71,7 @@ async def test_paused_playback_resumes_at_the_same_position(front: Front) -> Non
     playback = PairPlayback(front)
     playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, time_scale=FAST))
     playback.start_side("broken")
-    while not (front.view.runs and front.view.runs["broken"].went_ns):
+    while not (front.view.runs and front.view.runs["broken"].workload_start_ns):
         await front.until_told()
     playback.set_frozen(frozen=True)
     await front.until_told()
@@ -88,5 +88,5 @@ async def test_paused_playback_resumes_at_the_same_position(front: Front) -> Non
 
 async def test_unreadable_recording_raises(front: Front, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
-    with pytest.raises(RecordsBroken, match="is missing"):
+    with pytest.raises(RecordsDamaged, match="is missing"):
         await PairPlayback(front).play(load_recorded_runs().slug, PAIR)

@@ -11,7 +11,7 @@ import pytest
 
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
-from scenarios.catalog import load, load_specs
+from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.observations import ObservedProcess
 from scenarios.drill.plan import plan_incident_drill
 from tests.tui.builders import ui_state
@@ -24,7 +24,7 @@ from tui.modes.drill.view import DrillView
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 
-CARD = load("stale-lock-holder").card
+CARD = load_incident("stale-lock-holder").spec
 SEED = next(seed for seed in range(100) if plan_incident_drill(CARD, load_specs(), seed, 2).batches[2].affected)
 
 
@@ -74,9 +74,9 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
 async def test_quitting_mid_drill_cleans_up(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
     seen = asyncio.Event()
-    drill.changed = lambda view: seen.set() if view.batches and view.batches[-1].observation.processes else None
+    drill.on_change = lambda view: seen.set() if view.batches and view.batches[-1].observation.processes else None
     async with asyncio.TaskGroup() as tasks:
-        tasks.create_task(drill.play())
+        tasks.create_task(drill.run())
         await seen.wait()
         pids = [process.pid for process in drill.view.batches[-1].observation.processes]
         await drill.close()
@@ -95,7 +95,7 @@ def _lives(pid: int) -> bool:
 async def test_restart_key_restarts_process(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 1.0, {}, tmp_path / "runs", None, None, blind=True))
     changed = asyncio.Event()
-    drill.changed = lambda view: changed.set()
+    drill.on_change = lambda view: changed.set()
 
     async def until(starts: int) -> None:
         while not any(one.name == "payd" and one.up and one.starts == starts for one in _processes(drill.view)):
@@ -103,7 +103,7 @@ async def test_restart_key_restarts_process(tmp_path: Path) -> None:
             await changed.wait()
 
     async with asyncio.TaskGroup() as tasks:
-        tasks.create_task(drill.play())
+        tasks.create_task(drill.run())
         await until(1)
         drill.execute("restart payd")
         await until(2)

@@ -47,7 +47,7 @@ class Driver:
         self.notices: list[str] = []
         self.opened: list[str] = []
         self.keyboard = Keyboard(build_context(self.store, self, DrillMode(self.drill)))
-        self.drill.changed(view)
+        self.drill.on_change(view)
 
     def press(self, *keys: str) -> UiState:
         for key in keys:
@@ -111,10 +111,10 @@ def test_footer_offers_hint_at_80_columns(view: DrillView) -> None:
 def test_new_pages_ring_bell_until_acknowledged() -> None:
     driver = Driver(QUIET)
     assert driver.opened == []
-    driver.drill.changed(PAGING)
-    driver.drill.changed(replace(PAGING, now_s=47.0))
+    driver.drill.on_change(PAGING)
+    driver.drill.on_change(replace(PAGING, now_s=47.0))
     assert driver.opened == ["bell"]
-    driver.drill.changed(replace(ACKNOWLEDGED, pages=(*ACKNOWLEDGED.pages, *ACKNOWLEDGED.pages)))
+    driver.drill.on_change(replace(ACKNOWLEDGED, pages=(*ACKNOWLEDGED.pages, *ACKNOWLEDGED.pages)))
     assert driver.opened == ["bell"]
 
 
@@ -141,7 +141,7 @@ def test_letter_selects_diagnosis_and_enter_submits_it() -> None:
 def test_dialog_preselects_submitted_diagnosis() -> None:
     driver = Driver(MITIGATED)
     driver.press("d")
-    assert PLAN.choice_texts[driver.state.dialog_index] == PLAN.right
+    assert PLAN.choice_texts[driver.state.dialog_index] == PLAN.root_cause
 
 
 def test_escape_closes_dialog_and_restores_focus() -> None:
@@ -310,7 +310,7 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
     driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "up", "enter")
     assert (driver.state.batch, driver.ui.filter) == (3, "order-1003")
-    driver.drill.changed(MITIGATED)
+    driver.drill.on_change(MITIGATED)
     assert older_batch(driver.store.get(DrillView), driver.ui) == 3
     assert "esc all lines" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("tab", "tab")
@@ -392,7 +392,7 @@ def test_command_line_accepts_line_mode_commands() -> None:
 def test_debrief_opens_after_drill_and_offers_another() -> None:
     driver = Driver(ACKNOWLEDGED)
     driver.press("d")
-    driver.drill.changed(debriefed())
+    driver.drill.on_change(debriefed())
     assert (driver.ui.screen, driver.state.dialog) == ("debrief", "")
     driver.press("W", "A")
     assert driver.drill.commands == ["post-mortem", "play"]
@@ -419,8 +419,8 @@ def test_selected_batch_stays_when_next_batch_starts() -> None:
     driver.press("tab", "tab", "up")
     assert driver.state.batch == 3
     older = tuple(replace(batch, observation=replace(batch.observation, lines=())) for batch in ACKNOWLEDGED.batches)
-    driver.drill.changed(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
-    driver.drill.changed(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
+    driver.drill.on_change(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
+    driver.drill.on_change(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
     assert driver.drill.commands == ["read 3"]
     assert driver.state.batch == 3
     driver.press("escape")
@@ -431,7 +431,7 @@ def test_selection_follows_metric_when_order_changes() -> None:
     driver = Driver(QUIET)
     driver.press("tab", "down", "down")
     name = driver.state.selected_name
-    driver.drill.changed(ACKNOWLEDGED)
+    driver.drill.on_change(ACKNOWLEDGED)
     assert driver.state.selected_name == name
     driver.press("enter")
     assert driver.ui.filter == name

@@ -393,8 +393,8 @@ def test_long_log_lines_wrap(pane):
 
 @pytest.mark.parametrize("spec", load_specs(), ids=lambda spec: spec.slug)
 def test_settings_and_alerts_of_every_incident_fit(spec):
-    settings = tuple(ServiceSetting(one.name, one.help, one.broken, one.values, one.hot) for one in spec.toggle)
-    pages = tuple(replace(MITIGATED.pages[0], name=alert.name) for alert in spec.drill.alert) * 2
+    settings = tuple(ServiceSetting(one.name, one.help, one.broken, one.values, one.is_live) for one in spec.settings)
+    pages = tuple(replace(MITIGATED.pages[0], name=alert.name) for alert in spec.drill.alert_rules) * 2
     view = replace(MITIGATED, settings=settings, pages=pages)
     ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
     assert "…" not in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))

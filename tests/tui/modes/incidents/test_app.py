@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import load
-from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.catalog import load_incident
+from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.scenarios.run_dirs import charged, stale_lock_run
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
@@ -22,7 +22,7 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
     run_dir = stale_lock_run(
         tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
     )
-    write_verdict(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
+    write_verdict(run_dir, compute_verdict(load_incident("stale-lock-holder"), run_dir, 1.0))
     ui = ui_state(screen="run", slug="stale-lock-holder", lab=False)
     app = FaultlineApp(
         FakeSession(),
@@ -54,7 +54,7 @@ async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str,
     run_dir = stale_lock_run(
         tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
     )
-    write_verdict(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
+    write_verdict(run_dir, compute_verdict(load_incident("stale-lock-holder"), run_dir, 1.0))
     ui = ui_state(screen="run", slug="stale-lock-holder")
     app = FaultlineApp(
         FakeSession(),

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import Incident, load
+from scenarios.catalog import Incident, load_incident
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.verdicts import judge
+from scenarios.verdict.verdicts import compute_verdict
 from scenarios.watch.messages import RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
@@ -33,7 +33,7 @@ async def test_busy_machine_raises_the_scale_unless_one_is_given(
     await house.incident_runs.run(SLUG, ("broken", "canonical"))
     await house.incident_runs.run(SLUG, ("broken",), manual=True)
     assert [request.options.scale for request in begun] == [scales[0], *scales]
-    demo = load(SLUG).card.demo
+    demo = load_incident(SLUG).spec.demo
     assert demo is not None
     monkeypatch.setattr(runs_module, "measure_scale", lambda _: 1)
     await house.incident_runs.run(SLUG, ("broken",), hold_workload=True)  # the demo's minimum scale
@@ -78,7 +78,7 @@ def test_command_line_pair_warns_about_increased_load(
     twice = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
-        return judge(incident, stale_lock_run(tmp_path / asked.variant, twice), 1.0)
+        return compute_verdict(incident, stale_lock_run(tmp_path / asked.variant, twice), 1.0)
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
     monkeypatch.setattr("tui.modes.incidents.time_scale.measure_scale", lambda _: wanted)

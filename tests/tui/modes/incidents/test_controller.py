@@ -12,14 +12,14 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.telemetry.view import EMPTY
-from scenarios.catalog import entry
-from scenarios.watch.run_view import AskedFault, ProcessSeen
+from scenarios.catalog import find_entry
+from scenarios.watch.run_view import ObservedProcess, PendingFault
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
 from tui.modes.incidents import commands
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.screens.catalog import IncidentsScreen
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.state import IncidentState
@@ -176,7 +176,7 @@ def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
     bench = Bench()
     assert bench.press("down").ui.of(IncidentState).process == "w2"
     assert bench.press("tab", "down").ui.of(IncidentState).process == "fraud"  # the course has the same cursor
-    assert bench.press("tab", "down").ui.of(IncidentState).toggle == "lock"
+    assert bench.press("tab", "down").ui.of(IncidentState).setting == "lock"
     bench = Bench(incidents_at()).press("shift+tab", "shift+tab", "down", "down")
     assert bench.pane() == "incident_verdict"
     assert bench.ui.of(IncidentState).violation_index == 2
@@ -219,14 +219,14 @@ def with_a_proxy() -> IncidentView:
     """Return a run with a failpoint and an RPC proxy."""
     view = incidents_at(1.6)
     run = view.runs["broken"]
-    assert run.opened is not None
+    assert run.description is not None
     processes = {
         **run.processes,
-        "x1": ProcessSeen("x1", between=("w1", "payd")),
-        "x2": ProcessSeen("x2", between=("w1", "redis")),
+        "x1": ObservedProcess("x1", link_ends=("w1", "payd")),
+        "x2": ObservedProcess("x2", link_ends=("w1", "redis")),
     }
-    opened = replace(run.opened, failpoints=("pay.before_charge@w1",))
-    return replace(view, runs={**view.runs, "broken": replace(run, opened=opened, processes=processes)})
+    opened = replace(run.description, failpoints=("pay.before_charge@w1",))
+    return replace(view, runs={**view.runs, "broken": replace(run, description=opened, processes=processes)})
 
 
 def typed(text: str) -> tuple[str, ...]:
@@ -318,9 +318,9 @@ def test_run_key_uses_the_selected_incident() -> None:
 def test_stop_does_not_affect_another_incident() -> None:
     other = replace(
         incidents_at(),
-        card=build_incident_card(entry("lock-leak-crash")),
+        incident=build_incident_details(find_entry("lock-leak-crash")),
         runs={},
-        going=(),
+        running_sides=(),
         background_view=incidents_at(1.6),
     )
     bench = Bench(other, slug="lock-leak-crash").press("s")
@@ -376,9 +376,9 @@ def test_selections_stay_valid() -> None:
 def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None:
     bench = Bench(toggle="fencing", process="w1")
     view = bench.store.get(IncidentView)
-    assert view.card is not None
-    bench.incident_keys.publish(replace(view, card=replace(view.card, settings=()), runs={}, going=()))
-    assert bench.ui.of(IncidentState).toggle == ""
+    assert view.incident is not None
+    bench.incident_keys.publish(replace(view, incident=replace(view.incident, settings=()), runs={}, running_sides=()))
+    assert bench.ui.of(IncidentState).setting == ""
     assert bench.ui.of(IncidentState).process == "w1"  # the next run has it again
     bench.incident_keys.send_command("pause w1 1s")
     assert bench.said == ["column 7: 'w1' is not a process: none is running"]
@@ -404,8 +404,8 @@ def test_write_needs_an_editor() -> None:
 
 def test_manual_prompt_is_answered_with_one_key() -> None:
     going = incidents_at(0.1, ("broken",))
-    asks = (AskedFault("pause", "w1", 2_500.0),)
-    view = replace(going, runs={"broken": replace(going.runs["broken"], asks=asks)})
+    asks = (PendingFault("pause", "w1", 2_500.0),)
+    view = replace(going, runs={"broken": replace(going.runs["broken"], pending_faults=asks)})
     bench = Bench(view, process="w2")
     assert bench.ui.of(IncidentState).process == "w1"  # the prompt's target
     assert bench.press("enter").incident_runs.asked == [("broken", "as it happened")]

@@ -10,15 +10,15 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import Entry, entry, load
-from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.catalog import CatalogEntry, find_entry, load_incident
+from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from scenarios.watch.messages import GO, RunDescription, RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.incidents import runs as runs_module
-from tui.modes.incidents.runs import STOPPED_EARLY, IncidentRuns, Settings, build_incident_card
+from tui.modes.incidents.runs import STOPPED_EARLY, IncidentRuns, RunDefaults, build_incident_details
 from tui.modes.incidents.view import IncidentView
 
 SLUG = "stale-lock-holder"
@@ -32,7 +32,7 @@ class Harness:
         self.views: list[IncidentView] = []
         self._view_changed = asyncio.Event()
         self.incident_runs = IncidentRuns(
-            runs, self._on_view_changed, lambda text, bad: self.said.append((text, bad)), Settings(**settings)
+            runs, self._on_view_changed, lambda text, bad: self.said.append((text, bad)), RunDefaults(**settings)
         )  # type: ignore[arg-type]
 
     def _on_view_changed(self, view: IncidentView) -> None:
@@ -50,15 +50,15 @@ class Harness:
 
 async def opened(runs: Path, **settings: object) -> Harness:
     harness = Harness(runs, **settings)
-    await harness.incident_runs.load()
-    await harness.incident_runs.look(SLUG)
+    await harness.incident_runs.load_catalog()
+    await harness.incident_runs.select_and_load(SLUG)
     return harness
 
 
 async def test_catalog_lists_all_reported_incidents(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
-    assert len(harness.incident_runs.view.listed) == 24
-    card = harness.incident_runs.view.card
+    assert len(harness.incident_runs.view.catalog) == 24
+    card = harness.incident_runs.view.incident
     assert card is not None
     assert card.slug == SLUG
     assert [toggle.name for toggle in card.settings if toggle.live] == ["fencing"]
@@ -68,7 +68,7 @@ async def test_catalog_lists_all_reported_incidents(tmp_path: Path) -> None:
 
 async def test_expected_duration_is_known_before_the_first_run(tmp_path: Path) -> None:
     """The estimate comes from the spec, at the requested scale."""
-    usual_s = load(SLUG).card.scenario.usual_s
+    usual_s = load_incident(SLUG).spec.scenario.typical_durations_s
     view = (await opened(tmp_path, scale=2.0)).incident_runs.view
     assert view.has_no_runs
     assert view.expected_s == {"broken": 2 * usual_s[0], "canonical": 2 * usual_s[1]}
@@ -76,10 +76,10 @@ async def test_expected_duration_is_known_before_the_first_run(tmp_path: Path) -
 
 
 async def test_unimplemented_incident_is_listed_but_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    bare = Entry(entry(SLUG).row, None)
-    assert not build_incident_card(bare).implemented
+    bare = CatalogEntry(find_entry(SLUG).row, None)
+    assert not build_incident_details(bare).implemented
     harness = await opened(tmp_path)
-    monkeypatch.setattr(runs_module, "entry", lambda slug: bare)
+    monkeypatch.setattr(runs_module, "find_entry", lambda slug: bare)
     with pytest.raises(UsageError, match="not implemented"):
         await harness.incident_runs.run(SLUG, ("broken",))
 
@@ -164,7 +164,7 @@ async def test_session_runs_are_distinguished_from_stored_runs(
     monkeypatch.setattr(runs_module, "RunSession", Kept)
     monkeypatch.setattr(Kept, "judged", judged)
     old = stale_lock_run(tmp_path / f"20250101-000000.000-{SLUG}-canonical", [])
-    write_verdict(old, judge(load(SLUG), old, 1.0))
+    write_verdict(old, compute_verdict(load_incident(SLUG), old, 1.0))
     harness = await opened(tmp_path)
     assert harness.incident_runs.view.is_from_earlier_session("canonical")
     await harness.incident_runs.run(SLUG, ("broken",))
@@ -173,7 +173,7 @@ async def test_session_runs_are_distinguished_from_stored_runs(
     ]
     assert harness.incident_runs.latest_runs == {(SLUG, "broken"): harness.run("broken")}
     assert (harness.run("broken").outcome is not None) == judged
-    assert harness.run("broken").lost == ("" if judged else STOPPED_EARLY)
+    assert harness.run("broken").lost_reason == ("" if judged else STOPPED_EARLY)
 
 
 async def test_second_side_reuses_the_seed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -181,7 +181,7 @@ async def test_second_side_reuses_the_seed(tmp_path: Path, monkeypatch: pytest.M
     asked = requests(monkeypatch)
     harness = await opened(tmp_path)
     await harness.incident_runs.run(SLUG, ("broken",))
-    first = harness.run("broken").opened
+    first = harness.run("broken").description
     assert first is not None
     await harness.incident_runs.run(SLUG, ("canonical",))
     assert asked[-1].options.seed == first.seed
@@ -196,9 +196,9 @@ async def test_run_stays_with_its_incident_when_another_is_selected(
     runs = harness.incident_runs
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         tasks.create_task(runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.going)
-        await runs.look("lock-leak-crash")
-        assert (runs.view.slug, runs.view.going, runs.view.runs) == ("lock-leak-crash", (), {})
+        await harness.until(lambda view: view.running_sides)
+        await runs.select_and_load("lock-leak-crash")
+        assert (runs.view.slug, runs.view.running_sides, runs.view.runs) == ("lock-leak-crash", (), {})
         assert runs.view.running_view is not None
         assert runs.view.running_view.slug == SLUG
         with pytest.raises(UsageError, match="stale-lock-holder is still running"):
@@ -209,7 +209,7 @@ async def test_run_stays_with_its_incident_when_another_is_selected(
         Waiting.up.set()
         await harness.until(lambda view: view.running_view is None)
         assert runs.view.runs == {}
-    runs.turn_to(SLUG)
+    runs.select(SLUG)
     assert harness.run("broken").outcome is not None
 
 
@@ -247,7 +247,7 @@ async def test_waiting_run_can_be_released_before_it_is_ready(tmp_path: Path, mo
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.going)
+        await harness.until(lambda view: view.running_sides)
         harness.incident_runs.start_workload("broken")
         Waiting.up.set()
     assert harness.run("broken").outcome is not None
@@ -260,7 +260,7 @@ async def test_waiting_run_can_be_released_once_it_is_ready(tmp_path: Path, monk
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.going)
+        await harness.until(lambda view: view.running_sides)
         harness.incident_runs.start_workload("broken")
     assert harness.run("broken").outcome is not None
 
@@ -271,11 +271,11 @@ async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monk
     harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), hold_workload=True))
-        await harness.until(lambda view: view.going)
+        await harness.until(lambda view: view.running_sides)
         await harness.incident_runs.stop()
         Waiting.up.set()
-    assert harness.run("broken").lost == STOPPED_EARLY
-    assert harness.incident_runs.view.going == ()
+    assert harness.run("broken").lost_reason == STOPPED_EARLY
+    assert harness.incident_runs.view.running_sides == ()
 
 
 @pytest.mark.processes
@@ -286,9 +286,9 @@ async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:
     outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
     assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
     assert len({outcome.seed for outcome in outcomes if outcome}) == 1
-    assert any(len(view.going) == 2 for view in harness.views)
-    assert harness.incident_runs.view.going == ()
-    assert next(line for line in harness.incident_runs.view.listed if line.slug == SLUG).last == {
+    assert any(len(view.running_sides) == 2 for view in harness.views)
+    assert harness.incident_runs.view.running_sides == ()
+    assert next(line for line in harness.incident_runs.view.catalog if line.slug == SLUG).last_verdicts == {
         "broken": "FAIL",
         "canonical": "PASS",
     }
@@ -310,14 +310,14 @@ async def test_timing_sensitive_variants_run_sequentially(
 ) -> None:
     if runner == "fake":
         requests(monkeypatch)
-    found = entry(SLUG)
-    assert found.card is not None
-    alone = replace(found.card, scenario=replace(found.card.scenario, alone=True))
-    monkeypatch.setattr(runs_module, "entry", lambda slug: Entry(found.row, alone))
+    found = find_entry(SLUG)
+    assert found.spec is not None
+    alone = replace(found.spec, scenario=replace(found.spec.scenario, must_run_alone=True))
+    monkeypatch.setattr(runs_module, "find_entry", lambda slug: CatalogEntry(found.row, alone))
     harness = await opened(tmp_path)
     await harness.incident_runs.run(SLUG, ("broken", "canonical"))
-    assert {view.going for view in harness.views} == {(), ("broken",), ("canonical",)}
-    assert any(view.going == ("broken",) and view.queued_sides == ("canonical",) for view in harness.views)
+    assert {view.running_sides for view in harness.views} == {(), ("broken",), ("canonical",)}
+    assert any(view.running_sides == ("broken",) and view.queued_sides == ("canonical",) for view in harness.views)
     if runner == "real":
         outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
         assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
@@ -329,16 +329,16 @@ async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
     harness = await opened(tmp_path)
     async with asyncio.TaskGroup() as tasks:
         playing = tasks.create_task(harness.incident_runs.run(SLUG, ("broken",)))
-        await harness.until(lambda view: "broken" in view.runs and view.runs["broken"].went_ns)
+        await harness.until(lambda view: "broken" in view.runs and view.runs["broken"].workload_start_ns)
         with pytest.raises(UsageError, match="a run is already in progress"):
             await harness.incident_runs.run(SLUG, ("canonical",))
         harness.incident_runs.send_command(SLUG, "broken", "set fencing on")
-        await harness.until(lambda view: view.runs["broken"].toggles["fencing"] == "on")
+        await harness.until(lambda view: view.runs["broken"].settings["fencing"] == "on")
         await harness.incident_runs.stop()
         await playing
     assert ("fencing set to on", False) in harness.said
     assert harness.run("broken").outcome is None
-    assert harness.run("broken").lost == "it was stopped early"
+    assert harness.run("broken").lost_reason == "it was stopped early"
     assert harness.incident_runs.view.current_values("broken")["fencing"] == "off"  # for the next run
 
 
@@ -348,7 +348,7 @@ async def test_startup_failure_is_reported(tmp_path: Path, refused_port: int) ->
     urls = tuple(f"redis://127.0.0.1:{refused_port}/{database}" for database in (0, 1))
     harness = await opened(tmp_path, backends={"redis": urls})
     await harness.incident_runs.run(SLUG, ("broken",))
-    assert harness.run("broken").lost
+    assert harness.run("broken").lost_reason
     assert any(bad and "--backend redis" in text for text, bad in harness.said)
 
 
@@ -368,9 +368,11 @@ async def test_manual_answers_are_repeated_on_both_sides(
     begun = requests(monkeypatch)
     harness = await opened(tmp_path, scale=1.0)
     runs = harness.incident_runs
-    runs.know(replace(runs.view, runs={"broken": RunView(answers=answers)}))
+    runs.publish(replace(runs.view, runs={"broken": RunView(answers=answers)}))
     await runs.run(SLUG, ("broken", "canonical"))
-    assert [(request.options.answers, request.options.by_hand) for request in begun] == [(again, again is not None)] * 2
+    assert [(request.options.answers, request.options.is_manual) for request in begun] == [
+        (again, again is not None)
+    ] * 2
 
 
 async def test_rerun_after_a_timeout_uses_a_larger_scale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -25,20 +25,20 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
     )
     assert judged.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
     cold = Bench(toggle="ttl_ms")
-    assert (cold.ui.of(IncidentState).toggle, cold.ui.of(IncidentState).turn[0]) == (
+    assert (cold.ui.of(IncidentState).setting, cold.ui.of(IncidentState).setting_key_labels[0]) == (
         "fencing",
         "fencing → on",
     )  # starting a run selects a live setting
     cold.store.act(SelectionChanged("toggle", "ttl_ms"))
-    assert (cold.ui.of(IncidentState).turn, cold.press("t").incident_runs.asked) == ((), [])
+    assert (cold.ui.of(IncidentState).setting_key_labels, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms cannot change during a run: change it after the run ends"]
 
 
 def test_cycling_skips_incompatible_values() -> None:
-    card = incidents_at().card
+    card = incidents_at().incident
     assert card is not None
     toggles = tuple(replace(toggle, values=("off", "maybe", "on"), fixed="maybe") for toggle in card.settings)
-    over = Bench(replace(incidents_at(), card=replace(card, settings=toggles))).press("t")
+    over = Bench(replace(incidents_at(), incident=replace(card, settings=toggles))).press("t")
     assert over.incident_runs.asked == [("choose", "broken", "fencing", "on")]
     assert over.said == ["no such value"]
     assert over.ui.last.text == "fencing=on for the next broken run"
@@ -46,16 +46,18 @@ def test_cycling_skips_incompatible_values() -> None:
 
 def test_fixed_value_follows_a_tried_value() -> None:
     view = incidents_at()
-    card, broken = view.card, view.runs["broken"]
+    card, broken = view.incident, view.runs["broken"]
     assert card is not None
     toggles = tuple(
         replace(toggle, values=("off", "maybe", "on")) for toggle in card.settings if toggle.name == "fencing"
     )
-    ran = replace(broken, toggles={**broken.toggles, "fencing": "maybe"})
-    view = replace(view, card=replace(card, settings=toggles), runs={**view.runs, "broken": ran})
+    ran = replace(broken, settings={**broken.settings, "fencing": "maybe"})
+    view = replace(view, incident=replace(card, settings=toggles), runs={**view.runs, "broken": ran})
     for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
         assert (
-            Bench(replace(view, overrides={"broken": {"fencing": now}}), toggle="fencing").ui.of(IncidentState).turn[0]
+            Bench(replace(view, overrides={"broken": {"fencing": now}}), toggle="fencing")
+            .ui.of(IncidentState)
+            .setting_key_labels[0]
             == f"fencing → {then}"
         )
     tried = Bench(replace(view, overrides={"broken": {"fencing": "maybe"}}), toggle="fencing")
@@ -63,10 +65,10 @@ def test_fixed_value_follows_a_tried_value() -> None:
 
 
 def test_footer_reflects_whether_a_setting_can_change() -> None:
-    going, card = incidents_at(1.6), incidents_at().card
+    going, card = incidents_at(1.6), incidents_at().incident
     assert card is not None
     cold = replace(card, settings=tuple(replace(toggle, live=False) for toggle in card.settings))
-    assert not Bench(going).ui.of(IncidentState).cold
-    assert Bench(replace(going, card=cold)).ui.of(IncidentState).cold
-    assert not Bench(replace(incidents_at(), card=cold)).ui.of(IncidentState).cold
-    assert Bench(replace(incidents_at(), card=replace(card, settings=()))).ui.of(IncidentState).cold
+    assert not Bench(going).ui.of(IncidentState).settings_locked
+    assert Bench(replace(going, incident=cold)).ui.of(IncidentState).settings_locked
+    assert not Bench(replace(incidents_at(), incident=cold)).ui.of(IncidentState).settings_locked
+    assert Bench(replace(incidents_at(), incident=replace(card, settings=()))).ui.of(IncidentState).settings_locked

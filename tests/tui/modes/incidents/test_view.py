@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tui.golden.recorded_runs import incidents_at
-from tui.modes.incidents.runs import IncidentRuns, Settings
+from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 from tui.modes.incidents.view import IncidentView
 
 
@@ -21,33 +21,35 @@ def test_run_with_skipped_faults_is_not_compared_with_a_faulted_run() -> None:
 
 def test_setting_counts_as_tried_once_its_run_ends() -> None:
     over = incidents_at()
-    toggles = over.runs["broken"].toggles | {"fencing": "on"}
+    toggles = over.runs["broken"].settings | {"fencing": "on"}
     chosen = replace(over, overrides={"broken": {"fencing": "on"}})
     assert not chosen.overrides_were_run("broken")
     assert replace(
-        chosen, runs={**over.runs, "broken": replace(over.runs["broken"], toggles=toggles)}
+        chosen, runs={**over.runs, "broken": replace(over.runs["broken"], settings=toggles)}
     ).overrides_were_run("broken")
     assert not over.overrides_were_run("broken")
 
 
 def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
     over = incidents_at(sides=("broken",))
-    opened = over.runs["broken"].opened
+    opened = over.runs["broken"].description
     assert opened is not None
     turned = replace(over, overrides={"broken": {"fencing": "on"}})
     assert turned.seed_to_keep(("broken",)) == opened.seed
     assert over.seed_to_keep(("canonical",)) == opened.seed
     assert over.seed_to_keep(("broken",)) == 0, "the same once more shows something only with another one"
     assert turned.seed_to_keep(("broken", "canonical")) == 0
-    assert replace(turned, ours=frozenset()).seed_to_keep(("broken",)) == 0, "it was there before this session"
+    assert replace(turned, session_run_dirs=frozenset()).seed_to_keep(("broken",)) == 0, (
+        "it was there before this session"
+    )
 
 
 def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
     over = incidents_at()
-    assert over.card is not None
-    over = replace(over, card=replace(over.card, minimal_fix=("fencing=on", "lock=raft")))
+    assert over.incident is not None
+    over = replace(over, incident=replace(over.incident, minimal_fix=("fencing=on", "lock=raft")))
     turned = replace(
-        over.runs["broken"], toggles=over.runs["broken"].toggles | {"fencing": "on"}, answers=("as it happened",)
+        over.runs["broken"], settings=over.runs["broken"].settings | {"fencing": "on"}, answers=("as it happened",)
     )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
     assert by_hand.manual_partial_fix("broken", "lock") == {"fencing": "on"}
@@ -62,7 +64,7 @@ def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: p
     monkeypatch.setattr(
         IncidentView, "manual_partial_fix", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
     )
-    runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, Settings())
-    runs.turn_to("stale-lock-holder")
+    runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, RunDefaults())
+    runs.select("stale-lock-holder")
     runs.override_setting("stale-lock-holder", "broken", "lock", "raft")
     assert runs.view.overrides == {"broken": {"fencing": "on", "lock": "raft"}}

@@ -5,22 +5,30 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import entry
-from scenarios.watch.run_view import AskedFault
+from scenarios.catalog import find_entry
+from scenarios.watch.run_view import PendingFault
 from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import SLUG, Bench
 from tests.tui.row_text import lines
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.incidents.panes import title as incident_title
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes import title
 
 GOING = incidents_at(0.1, ("broken",))
-ASKING = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1", 2_500.0),))})
-ANOTHER = replace(ASKING, card=build_incident_card(entry("lock-leak-crash")), runs={}, going=(), background_view=ASKING)
+ASKING = replace(
+    GOING, runs={"broken": replace(GOING.runs["broken"], pending_faults=(PendingFault("pause", "w1", 2_500.0),))}
+)
+ANOTHER = replace(
+    ASKING,
+    incident=build_incident_details(find_entry("lock-leak-crash")),
+    runs={},
+    running_sides=(),
+    background_view=ASKING,
+)
 
 
 def heading(bench: Bench, width: int) -> str:

@@ -14,7 +14,7 @@ from pathlib import PurePath
 
 import msgspec
 
-from scenarios.card.demo import LargeNumber
+from scenarios.card.demo import HeadlineNumber
 from scenarios.watch.demo import headline_number
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
@@ -38,10 +38,10 @@ class Impact(msgspec.Struct, frozen=True):
     style: str
 
 
-def impact_of(run: RunView, demo_counter: LargeNumber | None = None) -> Impact | None:
+def impact_of(run: RunView, demo_counter: HeadlineNumber | None = None) -> Impact | None:
     """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is the spec's demo counter."""
     if demo_counter is not None:
-        number = headline_number(run, demo_counter) if run.went_ns else None
+        number = headline_number(run, demo_counter) if run.workload_start_ns else None
         style = VERDICT_STYLES[run.outcome.verdict] if run.outcome is not None else "text"
         return None if number is None else Impact(number, demo_counter.title, style)
     if run.outcome is not None:
@@ -49,7 +49,7 @@ def impact_of(run: RunView, demo_counter: LargeNumber | None = None) -> Impact |
         return Impact(
             violations, f"violation{'' if violations == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict]
         )
-    return _impact_from_counters(run) or _impact_from_rows(run) if run.went_ns else None
+    return _impact_from_counters(run) or _impact_from_rows(run) if run.workload_start_ns else None
 
 
 def _impact_from_counters(run: RunView) -> Impact | None:
@@ -95,9 +95,9 @@ def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
     status, style = run_state_text(view, side)
     if run is not None and run.outcome is not None:
         status = run.outcome.verdict  # the violation count is shown below
-    elif run is not None and run.phase == "running" and not run.lost:
-        status, style = ("FROZEN", "warn") if run.stood_ns else ("running", style)  # omit the elapsed time
-    demo_counter = view.card.demo.counter if view.card is not None and view.card.demo is not None else None
+    elif run is not None and run.phase == "running" and not run.lost_reason:
+        status, style = ("FROZEN", "warn") if run.frozen_ns else ("running", style)  # omit the elapsed time
+    demo_counter = view.incident.demo.counter if view.incident is not None and view.incident.demo is not None else None
     impact = impact_of(run, demo_counter) if run is not None else None
     heading: list[Span] = [(f"{NAMES[side]}  ", "heading"), (status, style)]
     if impact is None:

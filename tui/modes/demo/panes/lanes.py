@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.watch.run_view import FaultSeen, ProcessSeen, RunView
+from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
 from tui.modes.incidents.panes.fault_text import fault_as_command, short_fault_name
 from tui.modes.incidents.panes.timeline import TimeAxis, lane_cells, merge_typed_words, time_span_ns
 from tui.modes.incidents.process_order import ordered_processes
@@ -31,17 +31,17 @@ def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[L
 
 def _lines_of_run(run: RunView, width: int, height: int, span_ns: int) -> Lines:
     axis = TimeAxis(run, width - LABEL_CELLS, span_ns)
-    faults_by_label: dict[str, list[FaultSeen]] = {}
+    faults_by_label: dict[str, list[ObservedFault]] = {}
     for fault in merge_typed_words(run.faults):
         faults_by_label.setdefault(fault_as_command(run, fault), []).append(fault)
     lines = [_fault_lane(label, faults, axis) for label, faults in [*faults_by_label.items()][-FAULTS_MAX:]]
     dumpers = (
-        {member.name for member in run.opened.processes if member.app.endswith("dump")}
-        if run.opened is not None
+        {member.name for member in run.description.processes if member.app.endswith("dump")}
+        if run.description is not None
         else set()
     )
     # Omit proxies, which only carry faults, and processes that only dump the final state.
-    ordered = [process for process in ordered_processes(run) if not process.between and process.name not in dumpers]
+    ordered = [process for process in ordered_processes(run) if not process.link_ends and process.name not in dumpers]
     max_lanes = min(LANES_MAX + 1, height - len(lines))
     shown = max_lanes if len(ordered) <= max_lanes else max(0, max_lanes - 1)
     kept = sorted(ordered, key=lambda process: _rank(run, process))[:shown]
@@ -53,14 +53,14 @@ def _lines_of_run(run: RunView, width: int, height: int, span_ns: int) -> Lines:
     return lines[: max(0, height)]
 
 
-def _rank(run: RunView, process: ProcessSeen) -> int:
+def _rank(run: RunView, process: ObservedProcess) -> int:
     """Rank a process: 0 if it paused, exited or restarted during the workload, 1 if it wrote to a ledger, else 2."""
     outages = [
         span for span in process.spans if span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns)
     ]
-    if outages or process.lives > 1:
+    if outages or process.start_count > 1:
         return 0
-    return 1 if any(key.startswith(f"ledger/{process.name}.jsonl:") for key in run.counts) else 2
+    return 1 if any(key.startswith(f"ledger/{process.name}.jsonl:") for key in run.record_counts) else 2
 
 
 def _label(text: str, style: str) -> list[Span]:
@@ -68,18 +68,18 @@ def _label(text: str, style: str) -> list[Span]:
     return [((text if len(text) <= max_width else f"{text[: max_width - 1]}…").ljust(LABEL_CELLS), style)]
 
 
-def _fault_lane(label: str, group: Sequence[FaultSeen], axis: TimeAxis) -> list[Span]:
+def _fault_lane(label: str, group: Sequence[ObservedFault], axis: TimeAxis) -> list[Span]:
     """Render faults with the same label on one line, followed by the longest duration if it fits."""
     kind = group[0].do
     spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(kind), "warn")
     cells = [" "] * axis.cells
     for fault in group:
-        begin = axis.cell_at(fault.landed_ns)
+        begin = axis.cell_at(fault.started_ns)
         end = axis.cell_at(fault.ended_ns or axis.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     spans.append(("".join(cells).rstrip(), "warn"))
     longest_ns = (
-        max(fault.ended_ns - fault.landed_ns for fault in group) if all(fault.ended_ns for fault in group) else 0
+        max(fault.ended_ns - fault.started_ns for fault in group) if all(fault.ended_ns for fault in group) else 0
     )
     duration_text = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
     return (

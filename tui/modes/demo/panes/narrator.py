@@ -37,14 +37,14 @@ def _wrap(sentences: list[str], style: str, width: int, lines_max: int) -> list[
 
 def _sentence(view: IncidentView, ui: UiState) -> Sentence:
     demo = ui.of(DemoState)
-    if not demo.slugs or demo.agenda_cursor >= 0 or view.card is None or view.card.slug != demo.slug:
+    if not demo.slugs or demo.agenda_cursor >= 0 or view.incident is None or view.incident.slug != demo.slug:
         return "", ""
     match demo.step:
         case "question":
             run = view.runs.get("broken")
             return (
                 _sentence_of_side(view, "broken")
-                if run is not None and run.lost
+                if run is not None and run.lost_reason
                 else ("Ask the audience, then press n.", "dim")
             )
         case "remedies":
@@ -67,13 +67,13 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     if run is None:
         return "The run is starting.", "dim"
     caption = (
-        current_caption(run, view.card.demo, view.card.violation_rule)
-        if view.card is not None and view.card.demo is not None
+        current_caption(run, view.incident.demo, view.incident.violation_rule)
+        if view.incident is not None and view.incident.demo is not None
         else ""
     )
-    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
+    if caption and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost_reason:
         return caption, "title"
-    if not run.over:
+    if not run.is_over:
         no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
         return (
             ("This run repeats the same scenario with the fix applied.", "text")
@@ -81,7 +81,7 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
             else describe_progress(view, side, run)
         )
     if run.outcome is None:
-        return f"The {variant_name(side)} run ended without a verdict: {run.lost}. {RETRY_HINT}", "warn"
+        return f"The {variant_name(side)} run ended without a verdict: {run.lost_reason}. {RETRY_HINT}", "warn"
     verdict = run.outcome.verdict
     violations = run.outcome.violations
     if verdict == "FAIL" and violations.evidence:
@@ -99,7 +99,7 @@ def _sentence_of_lesson(view: IncidentView) -> Sentence:
         return f"Under the same {same}, the broken run had {violations} and the fixed run had none.", "good"
     for side in SIDES:
         run = view.runs.get(side)
-        if run is None or not run.over:
+        if run is None or not run.is_over:
             return f"The {variant_name(side)} run has not finished yet.", "dim"
     broken, fixed = (_sentence_of_side(view, side) for side in SIDES)
     return broken if broken[1] == "warn" else fixed

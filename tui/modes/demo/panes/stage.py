@@ -33,17 +33,19 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     state = ui.of(DemoState)
     if state.agenda_cursor >= 0:
         return fit(agenda_rows(state, width, height), width, height, ascii=ui.ascii)
-    if not state.slugs or view.card is None or view.card.slug != state.slug:
+    if not state.slugs or view.incident is None or view.incident.slug != state.slug:
         return fit([[], [(" " * MARGIN, ""), ("Loading the next incident.", "dim")]], width, height)
-    return fit(_STEPS[state.step](visible_view(view, ui), view.card, ui, width, height), width, height, ascii=ui.ascii)
+    return fit(
+        _STEPS[state.step](visible_view(view, ui), view.incident, ui, width, height), width, height, ascii=ui.ascii
+    )
 
 
 def _question_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Lay out the opening question and its candidate answers."""
     question = incident.questions
     if question.headline:
-        return _with_blank_lines([*_question_texts(incident, width), *_answers(question.guesses, width)], height - 1)
-    requirement = _text(question.promise, "title", width, lead="Requirement: ")
+        return _with_blank_lines([*_question_texts(incident, width), *_answers(question.outcomes, width)], height - 1)
+    requirement = _text(question.objective, "title", width, lead="Requirement: ")
     alerts = [row for alert in question.alerts for row in _text(alert, "warn", width, lead="▲ ")]
     return _with_blank_lines(
         [requirement, alerts, [_line("What is the root cause?", "title")], *_answers(question.causes, width)], height
@@ -64,14 +66,14 @@ def _broken_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState,
 def _fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Lay out the root cause and the candidate fixes."""
     cause_lines = [_line("Root cause:", "dim"), *_correct_answers(incident.questions.causes, width)]
-    if incident.questions.guess:
+    if incident.questions.outcome_question:
         cause_lines = [
-            *_text(incident.questions.guess, "dim", width),
-            *_correct_answers(incident.questions.guesses, width),
+            *_text(incident.questions.outcome_question, "dim", width),
+            *_correct_answers(incident.questions.outcomes, width),
             *_correct_cause(incident, width),
         ]
     question = [_line("Which change fixes the failure?", "title")]
-    return _with_blank_lines([cause_lines, question, *_answers(incident.questions.remedies, width)], height)
+    return _with_blank_lines([cause_lines, question, *_answers(incident.questions.fixes, width)], height)
 
 
 def _fixed_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
@@ -86,7 +88,7 @@ def _fixed_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState, 
 
 def _lesson_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Lay out the impact of both runs, the fix and the lesson."""
-    fix = [*_correct_answers(incident.questions.remedies, width), *_changed_settings(view, width, "   Changed: ")]
+    fix = [*_correct_answers(incident.questions.fixes, width), *_changed_settings(view, width, "   Changed: ")]
     references = _text("; ".join(incident.references), "dim", width, lead="See also: ") if incident.references else []
     return [
         *_impact_of_both_sides(view, width),
@@ -109,7 +111,7 @@ assert tuple(_STEPS) == DemoState.STEPS, "every step needs a layout"
 def _question_texts(incident: IncidentDetails, width: int) -> list[Lines]:
     """Render the headline and the audience question, if the spec has them."""
     return (
-        [_text(incident.questions.headline, "title", width), _text(incident.questions.guess, "warn", width)]
+        [_text(incident.questions.headline, "title", width), _text(incident.questions.outcome_question, "warn", width)]
         if incident.questions.headline
         else []
     )
@@ -187,7 +189,7 @@ def _drawing_by_side(
 
     Return the drawings by side, and whether they are timelines.
     """
-    started = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].went_ns}
+    started = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].workload_start_ns}
     runs = list(started.values())
     diagrams = [render_diagram(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
     # A row may use the spare cell to the right of its column.

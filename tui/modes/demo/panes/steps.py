@@ -51,9 +51,9 @@ def _date_if_recorded(view: IncidentView) -> str:
     """Return the recording label if a displayed run is from an earlier session, else ""."""
     return next(
         (
-            recording_label(run.opened.run_dir)
+            recording_label(run.description.run_dir)
             for side, run in view.runs.items()
-            if run.opened is not None and view.is_from_earlier_session(side)
+            if run.description is not None and view.is_from_earlier_session(side)
         ),
         "",
     )
@@ -84,11 +84,11 @@ def _readiness(view: IncidentView, demo: DemoState) -> Span:
         (side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), ""
     )
     run = view.runs.get(next_side)
-    if not next_side or (run is not None and run.went_ns and not view.is_from_earlier_session(next_side)):
+    if not next_side or (run is not None and run.workload_start_ns and not view.is_from_earlier_session(next_side)):
         return "", ""
     if run is not None and run.phase == "waiting":
         return " · ready", "good"
-    if not (next_side in view.queued_sides and view.going):
+    if not (next_side in view.queued_sides and view.running_sides):
         return " · starting", "warn"
     return f" · {describe_queued_start(view, brief=True)}", "warn"
 
@@ -96,19 +96,19 @@ def _readiness(view: IncidentView, demo: DemoState) -> Span:
 def _current_run_progress(view: IncidentView, side: str) -> Span:
     """Describe whether the displayed run has finished."""
     run = view.runs.get(side)
-    if run is None or not run.went_ns:
+    if run is None or not run.workload_start_ns:
         return "", ""
-    if run.over:
+    if run.is_over:
         return " · this run has finished", "good"
     if run.phase == "ending":
         return " · checking this run's records", "warn"
-    remaining_s = view.remaining_s(side) if side in view.going else 0
+    remaining_s = view.remaining_s(side) if side in view.running_sides else 0
     return f" · this run is in progress{f', about {remaining_s:.0f} s left' if remaining_s >= 1 else ''}", "warn"
 
 
 def describe_queued_start(view: IncidentView, *, brief: bool = False) -> str:
     """Describe when a run that is queued behind the broken run will start."""
-    if (broken := view.runs.get("broken")) is not None and broken.over and "broken" not in view.queued_sides:
+    if (broken := view.runs.get("broken")) is not None and broken.is_over and "broken" not in view.queued_sides:
         return "in a moment" if brief else "in a moment, after the broken run's servers stop"
     remaining_s = view.remaining_s("broken")
     if remaining_s < 1:

@@ -32,8 +32,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     ]
     is_revealed = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")
-    if is_revealed and view.card is not None and view.card.slug == demo.slug:
-        name: list[Span] = [(" │ ", "faint"), (view.card.title, "text")]
+    if is_revealed and view.incident is not None and view.incident.slug == demo.slug:
+        name: list[Span] = [(" │ ", "faint"), (view.incident.title, "text")]
         left += name if width_of(left) + width_of(name) + width_of(right) < width else []
     gap = max(1, width - width_of(left) - width_of(right))
     return fit([[*left, (" " * gap, ""), *right]], width, height, ascii=ui.ascii)

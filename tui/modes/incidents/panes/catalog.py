@@ -17,7 +17,7 @@ VERDICT_CELLS = 15  # "VACUOUS, ERROR"
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the part of the list around the selected incident."""
-    if not view.listed:
+    if not view.catalog:
         return fit([[(" loading incidents", "dim")]], width, height)
     lines, selected_line = _lines(view, ui, width)
     list_height = max(0, height - 1)
@@ -39,7 +39,7 @@ def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]
     family = ""
     selected_line = 0
     running_view = view.running_view
-    for entry in view.listed:
+    for entry in view.catalog:
         if entry.family != family:
             family = entry.family
             lines.append([(f" {family}", "heading")])
@@ -52,10 +52,10 @@ def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]
 
 
 def _state_by_side(running_view: IncidentView) -> dict[str, str]:
-    awaiting_input = {side for side, run in running_view.runs.items() if run.asks}
+    awaiting_input = {side for side, run in running_view.runs.items() if run.pending_faults}
     return {
-        side: "needs input" if side in awaiting_input else "running" if side in running_view.going else "queued"
-        for side in (*running_view.going, *running_view.queued_sides)
+        side: "needs input" if side in awaiting_input else "running" if side in running_view.running_sides else "queued"
+        for side in (*running_view.running_sides, *running_view.queued_sides)
     }
 
 
@@ -74,7 +74,7 @@ def _line(entry: CatalogEntry, width: int, running: dict[str, str], *, is_select
         if side in running:
             spans.append((running[side], "accent"))
             continue
-        verdict = entry.last.get(side, "")
+        verdict = entry.last_verdicts.get(side, "")
         spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
         if side in entry.errors and verdict != "ERROR":
             spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict

@@ -30,13 +30,15 @@ def render_rows(run: RunView, all_runs: Sequence[RunView], width: int, height: i
     """Render as many of a run's charts as fit, stacked vertically. The runs in `all_runs` share the time scale."""
     curves = run.view.curve
     shown = curves[: height // (ROWS_MIN + any(curve.depth for curve in curves))]
-    if not shown or not run.went_ns:
+    if not shown or not run.workload_start_ns:
         return []
     chart_height = min(ROWS_MAX, height // len(shown) - 1)
     length_ns = max(
-        (side_run.ended_ns or side_run.now_ns) - side_run.went_ns for side_run in all_runs if side_run.went_ns
+        (side_run.ended_ns or side_run.now_ns) - side_run.workload_start_ns
+        for side_run in all_runs
+        if side_run.workload_start_ns
     )
-    elapsed_us = ((run.ended_ns or run.now_ns) - run.went_ns) // 1_000
+    elapsed_us = ((run.ended_ns or run.now_ns) - run.workload_start_ns) // 1_000
     lines: list[list[Span]] = []
     for curve, samples in zip(shown, run.curves, strict=False):
         cells = _running_totals(samples) if curve.show == "count" else samples
@@ -77,7 +79,7 @@ def _resample(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -
     values = list[float]()
     last = 0.0
     index = 0
-    for begin_ns in range(run.went_ns, now_ns, cell_ns):
+    for begin_ns in range(run.workload_start_ns, now_ns, cell_ns):
         samples = list[float]()
         while index < len(cells) and cells[index].at_ns < begin_ns + cell_ns:
             samples.append(float(cells[index].value))

@@ -11,7 +11,7 @@ LINES_MAX = 40  # per paragraph; the pane scrolls
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the details from offset `ui.scroll`, with a count of the remaining lines."""
-    if view.card is None:
+    if view.incident is None:
         return fit([[(" select an incident with ↑ ↓, then press enter", "dim")]], width, height, ascii=ui.ascii)
     lines = _lines(view, width)
     start = min(ui.scroll, max(0, len(lines) - height))
@@ -22,7 +22,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _lines(view: IncidentView, width: int) -> list[Row]:
-    incident = view.card
+    incident = view.incident
     assert incident is not None
     lines: list[Row] = wrapped(incident.title, width - 1, "title", f" {incident.number:02} ", "title")
     if not incident.implemented:

@@ -69,7 +69,7 @@ def _parts(
     `explained` adds the description of each setting of the fix. Prose wraps at `prose_width`, or else at `width`.
     """
     prose_width = prose_width or width
-    incident = view.card if view.card is not None else IncidentDetails("", 0, "", implemented=True, sections=())
+    incident = view.incident if view.incident is not None else IncidentDetails("", 0, "", implemented=True, sections=())
     root_cause = _labelled("root cause", incident.root_cause if _reproduced_incident(view) else "", prose_width)
     table = render_table(comparison, width)
     help_by_setting = {setting.name: setting.help for setting in incident.settings} if explained else {}
@@ -89,7 +89,7 @@ def _reproduced_incident(view: IncidentView) -> bool:
     return (
         view.pair is not None
         and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]
-        and not view.pair[0].by_hand
+        and not view.pair[0].manual_action_log
     )
 
 
@@ -148,13 +148,13 @@ def _totals(
     counters = {
         name: change for name, change in comparison.totals.items() if name != "violations" or not comparison.rules
     }
-    counted = {comparison.rule_words.get(name, name): change for name, change in comparison.rules.items()} | counters
+    counted = {comparison.rule_names.get(name, name): change for name, change in comparison.rules.items()} | counters
     totals = [[(f"{name} ", "dim"), *_value_before_after(_format_numbers(change))] for name, change in counted.items()]
     settings: dict[str, list[Span]] = {
         name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in comparison.settings.items()
     }
-    runs_differ = comparison.rows or any(change.broken != change.canonical for change in comparison.totals.values())
-    minimal_fix = tuple(name for name in settings if runs_differ and name in comparison.cure)
+    runs_differ = comparison.rows or any(change.broken != change.fixed for change in comparison.totals.values())
+    minimal_fix = tuple(name for name in settings if runs_differ and name in comparison.sufficient_settings)
     return [
         *_wrapped_list("totals", totals, width),
         *(
@@ -214,16 +214,16 @@ def _wrapped_list(title: str, parts: list[list[Span]], width: int) -> list[list[
 
 
 def _format_numbers(change: Change) -> Change:
-    return Change(*(replace(value, text=group_digits(value.text)) for value in (change.broken, change.canonical)))
+    return Change(*(replace(value, text=group_digits(value.text)) for value in (change.broken, change.fixed)))
 
 
 def _value_before_after(change: Change) -> list[Span]:
     """Render a value's change from the broken run to the fixed run: "2 ✖ → 1"."""
-    caused_by_fault = change.broken.rank == change.canonical.rank == -1  # bad in both runs, so caused by the fault
+    caused_by_fault = change.broken.rank == change.fixed.rank == -1  # bad in both runs, so caused by the fault
     return [
         *_value_with_mark(change.broken, caused_by_fault=caused_by_fault),
         (" → ", "faint"),
-        *_value_with_mark(change.canonical, caused_by_fault=caused_by_fault),
+        *_value_with_mark(change.fixed, caused_by_fault=caused_by_fault),
     ]
 
 

@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-from scenarios.card.faults import LINK_VERBS, RESPONSE_VERBS
+from scenarios.card.faults import LINK_FAULTS, RESPONSE_FAULTS
 from scenarios.records.outcome import fault_name
-from scenarios.watch.run_view import FaultSeen, RunView, describe_window_position, window_position
+from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, window_position
 from tui.modes.incidents.panes.run_status import effective_target
 from tui.widgets.drawing.spans import listed
 
@@ -67,7 +67,7 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
 
     `with_position` adds whether the fault started inside the vulnerable window. `with_duration` adds how long it lasts.
     """
-    groups: dict[tuple[str, bool, str], list[FaultSeen]] = {}
+    groups: dict[tuple[str, bool, str], list[ObservedFault]] = {}
     for fault in _in_injection_order(run.faults):
         if any(_is_within(fault, other) for other in run.faults):
             continue
@@ -84,24 +84,24 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
     return texts
 
 
-def _in_injection_order(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
+def _in_injection_order(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
     """Order faults by injection time. Near-simultaneous faults follow spec order, which lists the main one first."""
-    simultaneous: list[list[FaultSeen]] = []
+    simultaneous: list[list[ObservedFault]] = []
     for fault in faults:
-        if simultaneous and fault.landed_ns - simultaneous[-1][0].landed_ns <= SIMULTANEOUS_NS:
+        if simultaneous and fault.started_ns - simultaneous[-1][0].started_ns <= SIMULTANEOUS_NS:
             simultaneous[-1].append(fault)
         else:
             simultaneous.append([fault])
     return [fault for group in simultaneous for fault in sorted(group, key=lambda fault: fault.step)]
 
 
-def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
+def _is_within(fault: ObservedFault, other: ObservedFault) -> bool:
     """Return whether a link fault lies within a longer fault of the same kind on the same target."""
-    same = (fault.do, fault.target) == (other.do, other.target) and fault.do in LINK_VERBS
-    return same and other.landed_ns <= fault.landed_ns and 0 < fault.ended_ns < other.ended_ns
+    same = (fault.do, fault.target) == (other.do, other.target) and fault.do in LINK_FAULTS
+    return same and other.started_ns <= fault.started_ns and 0 < fault.ended_ns < other.ended_ns
 
 
-def describe_active_fault(run: RunView, fault: FaultSeen) -> str:
+def describe_active_fault(run: RunView, fault: ObservedFault) -> str:
     """Describe an active fault: "w1 is paused", "all links have added latency"."""
     target = target_of(run, fault)
     singular, plural = PRESENT_TENSE.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
@@ -110,7 +110,7 @@ def describe_active_fault(run: RunView, fault: FaultSeen) -> str:
     return f"{describe_target(run, fault)} {plural if target.kind in ('all_links', 'between') else singular}"
 
 
-def fault_as_command(run: RunView, fault: FaultSeen, *, compact: bool = False) -> str:
+def fault_as_command(run: RunView, fault: ObservedFault, *, compact: bool = False) -> str:
     """Describe a fault as a command: "pause w1", "latency all links". `compact` shortens a list of nodes."""
     target = target_of(run, fault)
     if target.kind == "between":
@@ -144,7 +144,7 @@ def texts_that_fit(texts: Sequence[str], max_width: int) -> str:
     return texts[0] if texts else ""
 
 
-def target_of(run: RunView, fault: FaultSeen) -> Target:
+def target_of(run: RunView, fault: ObservedFault) -> Target:
     """Classify the target of a fault. Of a partition into two sides, the smaller side counts as isolated."""
     target = effective_target(run, fault)
     sides = [side.split() for side in target.split(" | ")]
@@ -154,16 +154,16 @@ def target_of(run: RunView, fault: FaultSeen) -> Target:
     if len(sides) > 2:
         return Target("all_links")
     caller, _, callee = target.partition(" > ")
-    if fault.do in RESPONSE_VERBS:
+    if fault.do in RESPONSE_FAULTS:
         return Target("responses", (caller, callee))
     if len(sides) > 1:
         return Target("between", tuple(map(_abbreviate_side, sides)))
-    if fault.do in LINK_VERBS and callee:
+    if fault.do in LINK_FAULTS and callee:
         return Target("one_way", (caller, callee))
     return Target("process", (target,))
 
 
-def describe_target(run: RunView, fault: FaultSeen) -> str:
+def describe_target(run: RunView, fault: ObservedFault) -> str:
     """Describe the target: "w1", "the leader of kv", the smaller side of a partition, "all links"."""
     kind, names = target_of(run, fault)
     match kind:

@@ -22,7 +22,7 @@ CONTEXT_DIVISOR = 4  # about a quarter of a line shows the text before the diver
 def render_rows(final_texts: Texts, width: int, label_cells: int) -> list[list[Span]]:
     """Render what was typed, then the broken run's texts, then the fixed run's."""
     broken = _names_by_text(final_texts.broken)
-    fixed = _names_by_text(final_texts.canonical)
+    fixed = _names_by_text(final_texts.fixed)
     names = [*final_texts.typed, *broken.values(), *fixed.values()]
     name_cells = max(map(len, names), default=0) + GAP
     max_width = width - label_cells - name_cells - 1

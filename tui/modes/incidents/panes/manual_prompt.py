@@ -11,8 +11,8 @@ import re
 
 from msgspec.structs import replace
 
-from scenarios.card.faults import LINK_VERBS
-from scenarios.watch.run_view import AskedFault, FaultSeen, RunView
+from scenarios.card.faults import LINK_FAULTS
+from scenarios.watch.run_view import ObservedFault, PendingFault, RunView
 from tui.modes.incidents.panes.fault_text import (
     PAST_TENSE,
     TERMINATING_FAULTS,
@@ -47,8 +47,8 @@ FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # offers for which the prompt
 
 def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     """Render the question and the keys that answer it."""
-    first = run.asks[0]
-    on_links = first.do in LINK_VERBS
+    first = run.pending_faults[0]
+    on_links = first.do in LINK_FAULTS
     subject = "the network" if on_links else describe_role(first.target)
     question = "Inject a network fault?" if on_links else f"Inject a fault into {subject}?"
     window = _window_description(view, run, first.target)
@@ -88,21 +88,21 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
 
 def _first_offered_fault(run: RunView) -> str:
     """Describe the first offered fault, such as "pause w1 for 2.5 s", and count the others."""
-    more = len(run.asks) - 1
-    return _describe_offer(run, run.asks[0]) + (f" (and {more} more)" if more else "")
+    more = len(run.pending_faults) - 1
+    return _describe_offer(run, run.pending_faults[0]) + (f" (and {more} more)" if more else "")
 
 
 def _all_offered_faults(run: RunView) -> str:
     """Describe all offered faults: "partition kv5 for 10 s, and kill kv1"."""
-    return ", and ".join(dict.fromkeys(_describe_offer(run, offer) for offer in run.asks))
+    return ", and ".join(dict.fromkeys(_describe_offer(run, offer) for offer in run.pending_faults))
 
 
-def _describe_offer(run: RunView, offer: AskedFault) -> str:
+def _describe_offer(run: RunView, offer: PendingFault) -> str:
     duration = (
         f"{', restart after' if offer.do in TERMINATING_FAULTS else ' for'} {offer.ms / 1_000:g} s" if offer.ms else ""
     )
     if offer.do in LINK_FAULT_WORDS:
-        target = describe_target(run, FaultSeen(0, offer.do, offer.target, "", offer.ms, 0))
+        target = describe_target(run, ObservedFault(0, offer.do, offer.target, "", offer.ms, 0))
         return f"{LINK_FAULT_WORDS[offer.do]} {target}{duration}"
     return f"{PROCESS_FAULT_WORDS[offer.do]} {describe_role(offer.target)}{duration}"
 
@@ -127,9 +127,9 @@ def summarize_manual_faults(run: RunView) -> str:
 
 def _window_description(view: IncidentView, run: RunView, target: str) -> str:
     """Return the spec's description of the vulnerable window if the window concerns `target`, else ""."""
-    window = run.opened.window if run.opened is not None else None
-    if window is not None and window.process == target and view.card is not None:
-        description = view.card.window
+    window = run.description.window if run.description is not None else None
+    if window is not None and window.process == target and view.incident is not None:
+        description = view.incident.window
         return description if description.split()[0] in run.processes else description[0].upper() + description[1:]
     return ""
 

@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from scenarios.card.faults import RESPONSE_VERBS
+from scenarios.card.faults import RESPONSE_FAULTS
 from scenarios.card.view import rule_display_name
 from scenarios.records.outcome import Outcome, fault_name, variant_name
 from scenarios.watch.messages import NO_FAULT
-from scenarios.watch.run_view import FaultSeen, RunView, describe_window_position, is_window_open
+from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, is_window_open
 from tui.modes.incidents.panes import manual_prompt
 from tui.modes.incidents.panes.fault_text import SIMULTANEOUS_NS, TERMINATING_FAULTS, describe_active_fault
 from tui.modes.incidents.panes.run_status import PHASES, notable_settings
@@ -36,8 +36,8 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     frozen_run = next(
         (
             view.runs[side]
-            for side in (ui.of(IncidentState).side, *view.going)
-            if side in view.runs and view.runs[side].asks
+            for side in (ui.of(IncidentState).side, *view.running_sides)
+            if side in view.runs and view.runs[side].pending_faults
         ),
         None,
     )
@@ -49,7 +49,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def sentence(view: IncidentView, ui: UiState) -> Sentence:
     """Return the text and style for the catalog, a run in progress, or the finished runs."""
     state = ui.of(IncidentState)
-    incident = view.card
+    incident = view.incident
     if ui.screen == "incidents":
         return _describe_catalog_entry(view, ui)
     if incident is None:
@@ -58,9 +58,9 @@ def sentence(view: IncidentView, ui: UiState) -> Sentence:
         return f"The incident spec is invalid: {incident.spec_error}", "bad"
     if not incident.implemented:
         return f"{incident.slug} is not implemented yet; only its original report is available.", "dim"
-    pending = [side for side in view.going if side not in view.runs or view.runs[side].outcome is None]
+    pending = [side for side in view.running_sides if side not in view.runs or view.runs[side].outcome is None]
     for side in sorted(pending, key=lambda side: side != state.side):
-        if side in view.runs and view.runs[side].opened is not None:
+        if side in view.runs and view.runs[side].description is not None:
             return describe_progress(view, side, view.runs[side])
     if pending or view.queued_sides:
         return "The run is starting.", "dim"
@@ -99,7 +99,7 @@ def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str)
 
 def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     """Describe the state or latest result of the incident that is selected in the catalog."""
-    selected = next((entry for entry in view.listed if entry.slug == ui.of(IncidentState).slug), None)
+    selected = next((entry for entry in view.catalog if entry.slug == ui.of(IncidentState).slug), None)
     if selected is not None and view.awaits_input:
         return f"{selected.title}: the run is waiting for you to choose a fault. Press enter to open it.", "warn"
     if selected is not None and view.busy:
@@ -113,7 +113,7 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     if selected.errors:
         side, why = next(iter(selected.errors.items()))
         return f"{selected.title}: the latest {variant_name(side)} run ended without a verdict. {why}", "warn"
-    if selected.last.get("broken") == "FAIL" and selected.last.get("canonical") == "PASS":
+    if selected.last_verdicts.get("broken") == "FAIL" and selected.last_verdicts.get("canonical") == "PASS":
         return f"{selected.title}: the latest broken run failed and the latest fixed run passed.", "good"
     return f"{selected.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
 
@@ -121,15 +121,15 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
 def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
     """Describe what is happening in a run. `at_onset` omits the elapsed time of a fault that has only just begun."""
     name = variant_name(side)
-    if not run.went_ns:
+    if not run.workload_start_ns:
         return f"The {name} run is {PHASES.get(run.phase, 'in progress')}.", "dim"
     if run.phase == "ending":
         return "The workload has finished. After the processes exit, the oracle checks the records.", "dim"
     active = [fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.ms or 0) < NARRATED_FAULT_MIN_MS]
     if active:
         return _describe_fault(side, run, _main_fault(active), at_onset=at_onset)
-    if is_window_open(run) and view.card is not None:
-        return f"The vulnerable window is open: {view.card.window}.", "warn"
+    if is_window_open(run) and view.incident is not None:
+        return f"The vulnerable window is open: {view.incident.window}.", "warn"
     if run.faults and run.faults[-1].step < 0:
         fault = run.faults[-1]
         position = describe_window_position(run, fault)
@@ -146,37 +146,45 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
     return _what_to_watch(view, side) or f"The {name} run is in progress; its records are shown live.", "text"
 
 
-def _main_fault(active: Sequence[FaultSeen]) -> FaultSeen:
+def _main_fault(active: Sequence[ObservedFault]) -> ObservedFault:
     """Pick the fault to narrate: the newest, or among near-simultaneous ones the first in the spec."""
     newest = active[-1]
     simultaneous = [
-        fault for fault in active if fault.step >= 0 and newest.landed_ns - fault.landed_ns <= SIMULTANEOUS_NS
+        fault for fault in active if fault.step >= 0 and newest.started_ns - fault.started_ns <= SIMULTANEOUS_NS
     ]
     return min(simultaneous, key=lambda fault: fault.step) if newest.step >= 0 else newest
 
 
 def _what_to_watch(view: IncidentView, side: str) -> str:
     """Return the spec's symptoms to watch for, if this is the broken run with default settings."""
-    if side != "broken" or view.card is None or any(label.is_changed for label in notable_settings(view, side)):
+    if side != "broken" or view.incident is None or any(label.is_changed for label in notable_settings(view, side)):
         return ""
-    return f"Watch: {'; '.join(text.removesuffix('.') for text in view.card.symptoms)}." if view.card.symptoms else ""
+    return (
+        f"Watch: {'; '.join(text.removesuffix('.') for text in view.incident.symptoms)}."
+        if view.incident.symptoms
+        else ""
+    )
 
 
-def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool) -> Sentence:
+def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: bool) -> Sentence:
     """Describe an active fault: its target, its duration so far, and its purpose in the spec."""
-    elapsed_us = (run.now_ns - fault.landed_ns) // 1_000
+    elapsed_us = (run.now_ns - fault.started_ns) // 1_000
     planned_us = round((fault.ms or 0) * 1_000)
     length = duration(elapsed_us)
     if planned_us > elapsed_us:
         total = duration(planned_us).replace(".0 s", " s")
         length = total if at_onset and elapsed_us < SECOND else f"{length} of {total}"
-    planned = run.opened.plan[fault.step] if run.opened is not None and 0 <= fault.step < len(run.opened.plan) else None
+    planned = (
+        run.description.planned_faults[fault.step]
+        if run.description is not None and 0 <= fault.step < len(run.description.planned_faults)
+        else None
+    )
     position = describe_window_position(run, fault)
     # The reason follows a colon. Semicolons also let whole clauses be dropped when space is short.
     reason = planned.why.replace(": ", "; ").removesuffix(".") if planned is not None else ""
     why = f": {reason}" if reason else f", {position}" if position else ""
     manual_note = " (manual)" if fault.step < 0 else ""
-    if fault.do in RESPONSE_VERBS:
+    if fault.do in RESPONSE_FAULTS:
         return (
             f"{variant_name(side).capitalize()} run: "
             f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} so far{why}.",
@@ -190,7 +198,7 @@ def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool
     )
 
 
-def _describe_response_fault(fault: FaultSeen) -> str:
+def _describe_response_fault(fault: ObservedFault) -> str:
     """Describe a response fault: "responses from payd to checkout are delayed by 1.5 s each"."""
     caller, _, callee = fault.target.partition(" > ")
     effect = (
@@ -208,9 +216,9 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
     broken = outcomes.get("broken")
     fixed = outcomes.get("canonical")
     failures = {
-        side: f"The {variant_name(side)} run ended without a verdict: {run.lost}."
+        side: f"The {variant_name(side)} run ended without a verdict: {run.lost_reason}."
         for side, run in view.runs.items()
-        if run.lost
+        if run.lost_reason
     }
     if failures and (state.side in failures or not outcomes):
         return failures.get(state.side, next(iter(failures.values()))), "bad"
@@ -220,7 +228,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
         circumstances = "Under the same faults" if view.runs["broken"].faults else "With the same workload"
         message = f"{circumstances}, the broken run {_describe_result(view.pair[0])} and the fixed run passed."
         return f"{message} Press t to change one setting, or v to rerun both.", "good"
-    if view.pair is not None and view.pair[0].by_hand:
+    if view.pair is not None and view.pair[0].manual_action_log:
         results = {outcome.variant: _describe_result(outcome) for outcome in view.pair}
         is_same = len({*results.values()}) == 1
         result = (
@@ -229,7 +237,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
             else " and ".join(f"the {variant_name(side)} run {description}" for side, description in results.items())
         )
         return (
-            f"Applied to both runs: {listed(view.pair[0].manual_actions())}. Result: {result}. "
+            f"Applied to both runs: {listed(view.pair[0].format_manual_actions())}. Result: {result}. "
             "Press b or c to use the original faults.",
             "warn",
         )
@@ -243,15 +251,15 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
     if shown.verdict == "VACUOUS":
         return _explain_inconclusive(view.runs[shown.variant], shown)
     if shown.verdict == "ERROR":
-        return f"The run ended without a verdict: {shown.why}", "bad"
-    if shown.by_hand:
+        return f"The run ended without a verdict: {shown.error}", "bad"
+    if shown.manual_action_log:
         return _describe_manual_run(incident, view.runs[shown.variant], shown), "warn"
     if modified := _changed_settings(incident, shown):
-        is_part_of_fix = shown.variant == "broken" and state.toggle in {
+        is_part_of_fix = shown.variant == "broken" and state.setting in {
             assignment.partition("=")[0] for assignment in incident.missing_fix(shown)
         }
         next_keys = (
-            f"Press t to set {state.toggle}, then b to run."
+            f"Press t to set {state.setting}, then b to run."
             if is_part_of_fix
             else "Press tab and ↓ to select a setting. Press v to run both."
         )
@@ -276,7 +284,7 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     """Describe the manual actions, their result, and what `v` would repeat."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
     result = f"{outcome.verdict} with {_violations(outcome.violations.count)}"
-    final_outcome = replace(outcome, toggles=outcome.toggles | run.toggles)  # includes changes made during the run
+    final_outcome = replace(outcome, settings=outcome.settings | run.settings)  # includes changes made during the run
     modified = _changed_settings(incident, final_outcome)
     fault_summary = manual_prompt.summarize_manual_faults(run)
     if outcome.variant != "broken":
@@ -288,7 +296,7 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     else:
         rerun_hint = " Press v to repeat this in both runs."
     if not fault_summary:
-        return f"{result} after manual actions: {listed(outcome.manual_actions())}.{rerun_hint}"
+        return f"{result} after manual actions: {listed(outcome.format_manual_actions())}.{rerun_hint}"
     if not modified:
         return f"{fault_summary}: {result}.{rerun_hint}"
     is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix(final_outcome)
@@ -332,7 +340,7 @@ def _still_needed(incident: IncidentDetails, outcome: Outcome) -> str:
     other_settings = [
         f"{setting.name}={setting.fixed}"
         for setting in incident.settings
-        if outcome.toggles.get(setting.name) != setting.fixed
+        if outcome.settings.get(setting.name) != setting.fixed
     ]
     return f" The fixed variant also sets {listed(other_settings, 3)}." if other_settings else ""
 
@@ -356,7 +364,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             "warn",
         )
     unmet = listed([name for name, met in outcome.conditions().items() if not met], UNMET_CONDITIONS_MAX)
-    if outcome.by_hand and (fault_summary := manual_prompt.summarize_manual_faults(run)):
+    if outcome.manual_action_log and (fault_summary := manual_prompt.summarize_manual_faults(run)):
         # A killed process that was never restarted can leave the workload unfinished.
         unfinished = replace(run, faults=()).timed_out and not outcome.violations.count
         result = (
@@ -365,7 +373,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             else f"the run {_describe_result(outcome)}"
         )
         return f"{fault_summary}. Result: {result}. Press m to retry.", "text"
-    rerun_hint = "" if outcome.by_hand else " Press v to retry."
+    rerun_hint = "" if outcome.manual_action_log else " Press v to retry."
     return f"The run is inconclusive. Conditions not met: {unmet}.{rerun_hint}", "warn"
 
 
@@ -382,7 +390,7 @@ def _violations(number: int) -> str:
 def _changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """List the settings that differ from the variant's defaults: "fencing=on"."""
     settings = {setting.name: setting.default(outcome.variant) for setting in incident.settings}
-    return listed([f"{name}={value}" for name, value in outcome.toggles.items() if settings.get(name, value) != value])
+    return listed([f"{name}={value}" for name, value in outcome.settings.items() if settings.get(name, value) != value])
 
 
 def _first_run_hint(view: IncidentView, incident: IncidentDetails) -> str:

@@ -48,7 +48,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     ):
         return fit([summary], width, height, ascii=ui.ascii)
     spans: list[Span] = []
-    shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
+    shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].description is not None}
     for side, run in shown.items():
         is_selected = side == ui.of(IncidentState).side
         spans += [
@@ -57,9 +57,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             ("[", "faint"),
         ]
         spans += _process_glyphs(run, ui, width // len(shown) - LABEL_CELLS)
-        spans += [("]", "faint"), (f" {count(sum(run.counts.values()), 'record')} ", "dim")]
-        if run.behind >= BACKLOG_WARNING_BYTES:
-            spans.append((f"{run.behind // 1024} kB behind ", "warn"))
+        spans += [("]", "faint"), (f" {count(sum(run.record_counts.values()), 'record')} ", "dim")]
+        if run.unsent_bytes >= BACKLOG_WARNING_BYTES:
+            spans.append((f"{run.unsent_bytes // 1024} kB behind ", "warn"))
     if view.busy:
         placeholder = " starting a run"
     elif view.runs:
@@ -83,10 +83,10 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
     """Summarize a run with changed settings, selected side first: "seeds one → each_rack: FAIL 28 → PASS, fixed"."""
     for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
         outcome = view.runs[side].outcome if side in view.runs else None
-        if outcome is None or outcome.by_hand or outcome.verdict not in ("FAIL", "PASS"):
+        if outcome is None or outcome.manual_action_log or outcome.verdict not in ("FAIL", "PASS"):
             continue
         values_by_setting = {
-            setting.name: (setting.default(side), outcome.toggles.get(setting.name, "")) for setting in view.settings
+            setting.name: (setting.default(side), outcome.settings.get(setting.name, "")) for setting in view.settings
         }
         modified = {name: values for name, values in values_by_setting.items() if values[0] != values[1]}
         if modified:
@@ -121,7 +121,7 @@ def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]
     """List the unmet conditions of an inconclusive manual run whose violations fill the verdict pane."""
     state = ui.of(IncidentState)
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
-    if outcome is None or not outcome.by_hand or outcome.verdict != "VACUOUS" or not outcome.violations.count:
+    if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
     prefix: list[Span] = [(f" {NAMES[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
     max_width = width - width_of(prefix) - 1
@@ -146,8 +146,8 @@ def _classify_result(view: IncidentView, outcome: Outcome) -> str:
     """Classify a result. A pass with only part of the minimal fix counts as a partial fix."""
     if outcome.verdict != "PASS":
         return "not fixed"
-    lacking = view.card.missing_fix(outcome) if view.card is not None else []
-    return "partial fix" if view.card is not None and 0 < len(lacking) < len(view.card.minimal_fix) else "fixed"
+    lacking = view.incident.missing_fix(outcome) if view.incident is not None else []
+    return "partial fix" if view.incident is not None and 0 < len(lacking) < len(view.incident.minimal_fix) else "fixed"
 
 
 def _process_glyphs(run: RunView, ui: UiState, max_width: int) -> list[Span]:

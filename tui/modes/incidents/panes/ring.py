@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import math
 
-from scenarios.watch.run_view import ProcessSeen, RunView
+from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.run_status import process_glyph
 from tui.modes.incidents.panes.servers import current_activity, server_label, values_of_server
 from tui.modes.incidents.state import IncidentState
@@ -79,7 +79,7 @@ def _is_removed(run: RunView, name: str) -> bool:
 def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tuple[int, int]) -> None:
     """Draw a server's glyph on the ring, and its name and received row count outside."""
     x, y = place
-    glyph, style = process_glyph(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
+    glyph, style = process_glyph(run.processes.get(name, ObservedProcess(name)), run, ascii=ui.ascii)
     received = run.rows.get(name, {}).get(1)
     gained = f" +{received.value} " if received is not None else ""
     is_left_half = x < canvas.width // 2 - 1

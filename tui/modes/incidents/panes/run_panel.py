@@ -40,9 +40,13 @@ def render_rows(view: IncidentView, side: str, ui: UiState, width: int, height: 
     """Render one side's panel, or a preview of the incident if that side has not run yet."""
     run = view.runs.get(side)
     lines: list[list[Span]] = [_state_line(view, side)]
-    if run is None or run.opened is None:
+    if run is None or run.description is None:
         key = {"broken": "b", "canonical": "c"}[side]
-        if view.card is not None and view.card.implemented and side not in (*view.going, *view.queued_sides):
+        if (
+            view.incident is not None
+            and view.incident.implemented
+            and side not in (*view.running_sides, *view.queued_sides)
+        ):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
         return fit([*lines, *_preview(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii)
     all_runs = [view.runs[other] for other in SIDES if other in view.runs and _has_same_rows(view.runs[other], run)]
@@ -61,14 +65,14 @@ def render_rows(view: IncidentView, side: str, ui: UiState, width: int, height: 
 
 def _preview(view: IncidentView, side: str, width: int, height: int) -> list[Row]:
     """Render the placeholder before a run: the incident summary (broken) or the fix's settings (fixed)."""
-    if view.card is None or height < 1:
+    if view.incident is None or height < 1:
         return []
     if side == "broken":
-        paragraphs = [text for key, _, texts in view.card.sections if key == "summary" for text in texts]
+        paragraphs = [text for key, _, texts in view.incident.sections if key == "summary" for text in texts]
         min_paragraphs = len(paragraphs)
     else:
-        minimal_fix = view.card.minimal_fix
-        fixes = [setting for setting in view.card.settings if setting.broken != setting.fixed]
+        minimal_fix = view.incident.minimal_fix
+        fixes = [setting for setting in view.incident.settings if setting.broken != setting.fixed]
         fixes.sort(key=lambda setting: f"{setting.name}={setting.fixed}" not in minimal_fix)
         paragraphs = [f"{setting.name}={setting.fixed}: {' '.join(setting.help.split())}" for setting in fixes]
         min_paragraphs = 1  # the settings are independent, and the minimal fix is listed first
@@ -111,16 +115,16 @@ def render_diagram(
 
 def _has_same_rows(other: RunView, run: RunView) -> bool:
     """Return whether two runs have the same rows and can be aligned. Runs with different seeds may not."""
-    if other.opened is None or run.opened is None:
+    if other.description is None or run.description is None:
         return False
-    if not (run.opened.rows or run.view.rows == "process"):  # row names may depend on the seed
-        return other.opened.seed == run.opened.seed
-    return set(other.opened.rows) == set(run.opened.rows)
+    if not (run.description.rows or run.view.rows == "process"):  # row names may depend on the seed
+        return other.description.seed == run.description.seed
+    return set(other.description.rows) == set(run.description.rows)
 
 
 def _do_counters_fit(view: IncidentView, width: int) -> bool:
     """Return whether the counters fit on the state line on both sides. The panes' widths may differ by one cell."""
-    runs = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
+    runs = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].description is not None}
     return all(
         width_of(_state_line(view, side)) + width_of(_counters(run)) <= width - width % 2 for side, run in runs.items()
     )
@@ -131,7 +135,7 @@ def _state_line(view: IncidentView, side: str) -> list[Span]:
     status, style = run_state_text(view, side)
     run = view.runs.get(side)
     spans: list[Span] = [(f" {status}", style)]
-    if run is None or run.opened is None:
+    if run is None or run.description is None:
         return spans
     if has_manual_actions(run):
         spans.append(("   modified manually", "warn"))
@@ -157,7 +161,7 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
     rows_are_processes = run.view.rows == "process"
     all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names
     names = _select_rows(all_names, all_runs, max(0, height - 1))
-    hidden = len(all_names) - len(names) + run.rows_left_out
+    hidden = len(all_names) - len(names) + run.omitted_rows
     texts = _cell_texts(run, names)
     named = _named_by_verdict(run)
     texts_by_run = [_cell_texts(side_run, names) for side_run in all_runs]
@@ -254,13 +258,14 @@ def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> 
     if len(all_names) <= height:
         return all_names
     # Ignore a finished run while another is in progress.
-    active = [side_run for side_run in all_runs if not side_run.over] or all_runs
+    active = [side_run for side_run in all_runs if not side_run.is_over] or all_runs
     cells = {
         name: [(side_run, cell) for side_run in active for cell in side_run.rows.get(name, {}).values()]
         for name in all_names
     }
     newest = {
-        name: max((cell.at_ns - side_run.went_ns for side_run, cell in cells[name]), default=0) for name in all_names
+        name: max((cell.at_ns - side_run.workload_start_ns for side_run, cell in cells[name]), default=0)
+        for name in all_names
     }
     bad = {name for name in all_names for side_run in all_runs if _has_style(side_run, name, "bad")}
     named = {name for side_run in all_runs for name in _named_by_verdict(side_run)}
@@ -309,5 +314,5 @@ def _has_style(run: RunView, name: str, style: str) -> bool:
 
 def _record_counts(run: RunView) -> list[list[Span]]:
     """Render the record counts by kind, for an incident that defines no table or diagram."""
-    counts = sorted((key, count) for key, count in run.counts.items() if not key.startswith("trace/"))
+    counts = sorted((key, count) for key, count in run.record_counts.items() if not key.startswith("trace/"))
     return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from scenarios.watch.run_view import FaultSeen, ProcessSeen, RunView
+from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import SHAPES
@@ -39,13 +39,13 @@ def run_state_text(view: IncidentView, side: str, verb: str = "running", *, comp
     if side in view.queued_sides:
         return "queued", "dim"
     if run is None:
-        return ("starting", "dim") if side in view.going else ("not run yet", "dim")
+        return ("starting", "dim") if side in view.running_sides else ("not run yet", "dim")
     if run.outcome is not None:
         return _verdict_text(run)
-    if run.lost:
+    if run.lost_reason:
         return "ended without a verdict", "bad"
-    if run.asks:  # a manual run that is waiting for the user to choose a fault
-        return f"FROZEN {run.stood_ns // 1_000_000_000} s", "warn"
+    if run.pending_faults:  # a manual run that is waiting for the user to choose a fault
+        return f"FROZEN {run.frozen_ns // 1_000_000_000} s", "warn"
     return (
         _progress_text(view, side, verb, compact=compact) if run.phase == "running" else PHASES[run.phase]
     ), "accent"
@@ -54,12 +54,12 @@ def run_state_text(view: IncidentView, side: str, verb: str = "running", *, comp
 def _progress_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
     """Describe progress ("running 9 of about 21 s") against the expected duration, or else the spec's limit."""
     run = view.runs[side]
-    assert run.opened is not None
+    assert run.description is not None
     expected_s = view.expected_s.get(side, 0.0)
     if run.workload_elapsed_s < expected_s:
         total = f"{'/~' if compact else ' of about '}{max(1.0, expected_s):.0f}"
     else:
-        total = f"{'/' if compact else ' of at most '}{run.opened.duration_s:.0f}"
+        total = f"{'/' if compact else ' of at most '}{run.description.duration_s:.0f}"
     return f"{verb} {run.workload_elapsed_s:.0f}{total} s".lstrip()
 
 
@@ -104,36 +104,36 @@ def elapsed_us(run: RunView) -> int:
     return int(run.workload_elapsed_s * 1e6)
 
 
-def display_state(process: ProcessSeen, run: RunView) -> str:
+def display_state(process: ObservedProcess, run: RunView) -> str:
     """Return the state to display for a process: "waiting" (not started), "up", "paused", "down" or "exited".
 
     The runner reports every process that has ended as "gone". Such a process is "down" if a signal killed it during
     the workload, and "exited" if it ended by itself or when the run shut down.
     """
     if process.state != "gone":
-        return "exited" if run.lost else process.state  # an aborted run stops all its processes
+        return "exited" if run.lost_reason else process.state  # an aborted run stops all its processes
     ended_with_run = bool(run.ended_ns and process.spans and process.spans[-1].from_ns >= run.ended_ns)
-    return "exited" if process.status >= 0 or ended_with_run else "down"
+    return "exited" if process.exit_status >= 0 or ended_with_run else "down"
 
 
-def process_glyph(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
+def process_glyph(process: ObservedProcess, run: RunView, *, ascii: bool) -> Span:
     """Return the glyph and style for a process's state."""
     node_state = _NODE_STATE_SHOWN[display_state(process, run)]
     shape, plain, _ = SHAPES[node_state]
     return plain if ascii else shape, node_state
 
 
-def letter_of(process: ProcessSeen, run: RunView) -> str:
+def letter_of(process: ObservedProcess, run: RunView) -> str:
     """Return the state letter beside a process's glyph: "Z" paused, "X" down, "." exited, "…" not started."""
     return {"waiting": "…", "up": "", "paused": "Z", "down": "X", "exited": "."}[display_state(process, run)]
 
 
-def proxied_processes(process: ProcessSeen) -> str:
+def proxied_processes(process: ObservedProcess) -> str:
     """Name the two ends of a proxy ("checkout and payd"), or return "" for any other process."""
-    return " and ".join(process.between)
+    return " and ".join(process.link_ends)
 
 
-def effective_target(run: RunView, fault: FaultSeen) -> str:
+def effective_target(run: RunView, fault: ObservedFault) -> str:
     """Return a fault's target without the processes that this run does not have.
 
     A spec can target "kv4 kv5" although a setting reduces the cluster to four members. The result is then "kv4".

@@ -9,7 +9,7 @@ before its latest restart is ignored.
 from __future__ import annotations
 
 from scenarios.watch.differences import format_cell
-from scenarios.watch.run_view import ProcessSeen, RunView
+from scenarios.watch.run_view import ObservedProcess, RunView
 from tui.modes.incidents.panes.run_status import display_state, process_glyph
 from tui.modes.incidents.panes.values import style_of
 from tui.modes.incidents.state import IncidentState
@@ -47,7 +47,7 @@ def _values_below_name(run: RunView, name: str) -> list[Span]:
 
 def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     """Render a server's state glyph, name and current activity."""
-    process = run.processes.get(name, ProcessSeen(name))
+    process = run.processes.get(name, ObservedProcess(name))
     is_selected = name == ui.of(IncidentState).process
     activity = current_activity(run, name)
     return [
@@ -74,7 +74,7 @@ def current_activity(run: RunView, name: str) -> Span:
     return _value(run, name, 0)
 
 
-def _last_start_ns(process: ProcessSeen) -> int:
+def _last_start_ns(process: ObservedProcess) -> int:
     """Return the time of the process's latest start."""
     before = ("gone", *(span.state for span in process.spans))
     return max(

@@ -23,7 +23,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.settings:
         return fit([[(" no settings", "dim")]], width, height)
     selected_index = next(
-        (i for i, setting in enumerate(view.settings) if setting.name == ui.of(IncidentState).toggle), 0
+        (i for i, setting in enumerate(view.settings) if setting.name == ui.of(IncidentState).setting), 0
     )
     description = " ".join(view.settings[selected_index].help.split())
     # The description takes priority over the other settings.

@@ -31,7 +31,7 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
             ]
         spans.append((f"{variant_name(state.side)} run", "dim"))
         short = ui.last.shortest
-        setting_spans: list[Span] = [("   setting ", "dim"), (state.toggle or "–", "text")]
+        setting_spans: list[Span] = [("   setting ", "dim"), (state.setting or "–", "text")]
         # Omit the setting if the last action needs the space. The footer's label for the t key also names it.
         if not short or width_of([*spans, *setting_spans]) + len(f"{LAST_LABEL}{short}") <= width:
             spans += setting_spans

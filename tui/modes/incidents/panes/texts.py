@@ -10,7 +10,7 @@ import re
 from difflib import SequenceMatcher
 from functools import lru_cache
 
-from scenarios.card.view import read_measure
+from scenarios.card.view import parse_show
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.run_status import process_glyph
@@ -46,7 +46,7 @@ def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, is_
     spans.append(("✓ in sync", "good") if is_in_sync else ("differs", "warn"))
     for i, cell in sorted(run.rows[name].items()):
         metric = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (format_cell(cell.value), "")]
-        is_text = i == column or read_measure(run.view.column[i])[0] == "words"
+        is_text = i == column or parse_show(run.view.column[i])[0] == "words"
         if not is_text and cell.value is not None and width_of(spans) + width_of(metric) <= width:
             spans += metric
     return spans

@@ -17,7 +17,14 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from scenarios.watch.differences import rank_of_cell
-from scenarios.watch.run_view import BEAT_NS, FaultSeen, ProcessSeen, RunView, describe_window_position, windows_of
+from scenarios.watch.run_view import (
+    TIMELINE_SLOT_NS,
+    ObservedFault,
+    ObservedProcess,
+    RunView,
+    describe_window_position,
+    windows_of,
+)
 from tui.modes.incidents.panes.fault_text import fault_as_command
 from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
@@ -57,7 +64,7 @@ DEMO_LEGEND_ENTRIES = 6  # the leading entries of `LEGEND`, which also occur in 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render both sides if the width allows it, or else the selected side."""
     state = ui.of(IncidentState)
-    sides = [side for side in SIDES if side in view.runs and view.runs[side].opened is not None]
+    sides = [side for side in SIDES if side in view.runs and view.runs[side].description is not None]
     if not sides:
         return fit([[(" no runs yet", "dim")]], width, height)
     runs = [view.runs[side] for side in sides]
@@ -100,14 +107,14 @@ def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
 
 def time_span_ns(runs: Iterable[RunView]) -> int:
     """Return the time that the axis of these runs covers, with a margin into which a running workload can grow."""
-    return max([TIME_SPAN_MIN_NS, *(elapsed_us(run) * 1_000 * (105 if run.over else 120) // 100 for run in runs)])
+    return max([TIME_SPAN_MIN_NS, *(elapsed_us(run) * 1_000 * (105 if run.is_over else 120) // 100 for run in runs)])
 
 
 class TimeAxis:
     """Maps a run's timestamps to the cells of a lane."""
 
     def __init__(self, run: RunView, cells: int, span_ns: int) -> None:
-        self.start_ns = run.went_ns or min(
+        self.start_ns = run.workload_start_ns or min(
             (span.from_ns for process in run.processes.values() for span in process.spans), default=0
         )
         self.cells = max(1, cells)
@@ -119,13 +126,13 @@ class TimeAxis:
         return min(max(0, (at_ns - self.start_ns) // self.cell_ns), self.cells - 1)
 
 
-def has_events(run: RunView, process: ProcessSeen) -> bool:
+def has_events(run: RunView, process: ObservedProcess) -> bool:
     """Return whether a process has record marks, or paused, exited or restarted before the workload ended."""
     had_outage = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
     return (
         had_outage
-        or process.lives > 1
-        or any(key.partition("/")[2].startswith(f"{process.name}.jsonl:") for key in run.beats)
+        or process.start_count > 1
+        or any(key.partition("/")[2].startswith(f"{process.name}.jsonl:") for key in run.timeline_slots)
     )
 
 
@@ -164,7 +171,7 @@ def _lines_of_side(
 
 def _last_traces(run: RunView, name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
     """Render a process's latest trace events if there is room. A gap between them reveals a pause."""
-    marks = [mark for mark in run.marks if mark.process == name]
+    marks = [mark for mark in run.trace_events if mark.process == name]
     if height < TRACE_ROWS_MIN or not marks:
         return []
     lines: list[list[Span]] = [[(f" {name} trace", "axis")]]
@@ -215,11 +222,11 @@ def _fault_lanes(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     return lines
 
 
-def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
+def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
     """Group faults into lanes by kind and target, or by kind alone if that needs too many lanes."""
     # Use spec order, which is the same on both sides.
     faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
-    lanes: dict[tuple[bool, str], list[FaultSeen]] = {}
+    lanes: dict[tuple[bool, str], list[ObservedFault]] = {}
     for kind in (partial(fault_as_command, run), attrgetter("do")):
         lanes = {}
         for fault in faults:
@@ -229,18 +236,18 @@ def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
     return list(lanes.values())
 
 
-def merge_typed_words(faults: Iterable[FaultSeen]) -> list[FaultSeen]:
+def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
     """Merge consecutive `type` actions on one editor, which would otherwise crowd out the faults."""
-    merged: list[FaultSeen] = []
+    merged: list[ObservedFault] = []
     for fault in faults:
         if fault.do == "type" and merged and (merged[-1].do, merged[-1].target) == (fault.do, fault.target):
-            merged[-1] = replace(fault, landed_ns=merged[-1].landed_ns)
+            merged[-1] = replace(fault, started_ns=merged[-1].started_ns)
         else:
             merged.append(fault)
     return merged
 
 
-def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
+def _lane_name(run: RunView, faults: list[ObservedFault], cells: int) -> str:
     """Name a lane's first fault and count the others. Use the compact form before truncating."""
     more = len({fault_as_command(run, fault) for fault in faults}) - 1
     full = fault_as_command(run, faults[0]) + (f" and {more} more" if more else "")
@@ -248,7 +255,7 @@ def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
     return full if len(full) <= cells else _clipped(compact, cells)
 
 
-def _fault_lane(run: RunView, faults: list[FaultSeen], axis: TimeAxis) -> list[Span]:
+def _fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> list[Span]:
     """Render one lane of faults: a label, a bar for each fault, and a note if there is space for one."""
     manual = faults[0].step < 0
     # Label manual faults, so that color is not the only signal.
@@ -260,7 +267,7 @@ def _fault_lane(run: RunView, faults: list[FaultSeen], axis: TimeAxis) -> list[S
     spans = _label(label, "accent" if manual else "warn")
     cells = [" "] * axis.cells
     for fault in faults:
-        begin = axis.cell_at(fault.landed_ns)
+        begin = axis.cell_at(fault.started_ns)
         end = axis.cell_at(fault.ended_ns or axis.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     bars = "".join(cells).rstrip()
@@ -273,11 +280,11 @@ def _fault_lane(run: RunView, faults: list[FaultSeen], axis: TimeAxis) -> list[S
     return [*spans, (bars, "warn")]
 
 
-def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
+def _hits_and_duration(run: RunView, fault: ObservedFault) -> str:
     """Describe a fault's hit count, duration and position relative to the window."""
     duration_text = (
-        duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.landed_ns) // 1_000)
-        if fault.ended_ns != fault.landed_ns
+        duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.started_ns) // 1_000)
+        if fault.ended_ns != fault.started_ns
         else ""
     )
     return " · ".join(
@@ -287,13 +294,13 @@ def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
 
 def _window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     """Render the lane of the vulnerable window, or no lines if the incident defines no window."""
-    window = run.opened.window if run.opened is not None else None
+    window = run.description.window if run.description is not None else None
     if window is None:
         return []
     spans = _label("vulnerable window", "accent")
     windows = windows_of(run)
     if not windows:
-        return [[*spans, ("never opened" if run.over else "not open yet", "faint")]]
+        return [[*spans, ("never opened" if run.is_over else "not open yet", "faint")]]
     cells = [" "] * axis.cells
     for opened_ns, closed_ns in windows:
         begin = axis.cell_at(opened_ns)
@@ -302,7 +309,7 @@ def _window_lane(run: RunView, axis: TimeAxis) -> list[list[Span]]:
     return [[*spans, ("".join(cells).rstrip(), "accent")]]
 
 
-def _lane(run: RunView, process: ProcessSeen, axis: TimeAxis, ui: UiState, *, is_selected: bool) -> list[Span]:
+def _lane(run: RunView, process: ObservedProcess, axis: TimeAxis, ui: UiState, *, is_selected: bool) -> list[Span]:
     """Render a process's lane with its label: name, state and PID."""
     glyph, style = process_glyph(process, run, ascii=ui.ascii)
     highlight = "+cursor" if is_selected else ""
@@ -310,9 +317,9 @@ def _lane(run: RunView, process: ProcessSeen, axis: TimeAxis, ui: UiState, *, is
     name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
     state = (f"{glyph}{letter_of(process, run):<1} ", style)
     spans: list[Span] = [("▸" if is_selected else " ", "cursor" if is_selected else "")]
-    if process.between:  # a proxy's name is uninformative, so show its link in place of the PID
+    if process.link_ends:  # a proxy's name is uninformative, so show its link in place of the PID
         link_width = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
-        link = _link_label(process.between, link_width - 1)
+        link = _link_label(process.link_ends, link_width - 1)
         spans += [(f"{process.name} ", f"title{highlight}"), state, (f"{link:<{link_width}}", "dim")]
     else:
         spans += [(name, f"title{highlight}"), state, (f"{pid_text:<{PID_CELLS}}"[:PID_CELLS], "dim")]
@@ -320,11 +327,11 @@ def _lane(run: RunView, process: ProcessSeen, axis: TimeAxis, ui: UiState, *, is
     return [*spans, *lane_cells(run, process, axis)]
 
 
-def lane_cells(run: RunView, process: ProcessSeen, axis: TimeAxis) -> list[Span]:
+def lane_cells(run: RunView, process: ObservedProcess, axis: TimeAxis) -> list[Span]:
     """Render a process lane without its label."""
     cells = [(" ", "")] * axis.cells
     for i, span in enumerate(process.spans):
-        if span.state == "gone" and run.phase == "ending" and process.status >= 0:
+        if span.state == "gone" and run.phase == "ending" and process.exit_status >= 0:
             continue
         until_ns = process.spans[i + 1].from_ns if i + 1 < len(process.spans) else axis.now_ns
         if span.from_ns > axis.now_ns:
@@ -337,11 +344,11 @@ def lane_cells(run: RunView, process: ProcessSeen, axis: TimeAxis) -> list[Span]
         if span.state == "gone":
             cells[begin] = ("✖", "dead")
     for folder, glyph, style in (("trace", "•", "follower"), ("history", "•", "accent"), ("ledger", "┃", "title")):
-        for key, beats in run.beats.items():
+        for key, beats in run.timeline_slots.items():
             if key.startswith(f"{folder}/{process.name}.jsonl:"):
                 for beat in beats:
-                    if axis.start_ns <= (beat + 1) * BEAT_NS and beat * BEAT_NS <= axis.now_ns:
-                        cells[axis.cell_at(beat * BEAT_NS)] = (glyph, style)
+                    if axis.start_ns <= (beat + 1) * TIMELINE_SLOT_NS and beat * TIMELINE_SLOT_NS <= axis.now_ns:
+                        cells[axis.cell_at(beat * TIMELINE_SLOT_NS)] = (glyph, style)
     return _merge_spans(cells)
 
 

@@ -41,29 +41,29 @@ def _parts(
     empty `verb` omits the word "running".
     """
     badge = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.awaits_input) else []
-    if ui.screen == "incidents" or view.card is None:
-        implemented = sum(1 for entry in view.listed if entry.implemented)
-        total = len(view.listed)
+    if ui.screen == "incidents" or view.incident is None:
+        implemented = sum(1 for entry in view.catalog if entry.implemented)
+        total = len(view.catalog)
         return [
             [("INCIDENTS", "badge")],
             *badge,
             [(f"{total} available" if implemented == total else f"{implemented} of {total} available", "dim")],
         ]
-    named = (f"{view.card.number:02} {view.card.slug}", "title")
+    named = (f"{view.incident.number:02} {view.incident.slug}", "title")
     parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *badge]
-    frozen_side = next((side for side, run in view.runs.items() if run.asks), "")
+    frozen_side = next((side for side, run in view.runs.items() if run.pending_faults), "")
     if frozen_side:
         parts.append([(run_state_text(view, frozen_side)[0], "warn")])
     elif view.manual_sides and not brief:
         parts.append([("MANUAL", "warn")])
     both_running = all(
-        side in view.going and side in view.runs and view.runs[side].phase == "running" for side in SIDES
+        side in view.running_sides and side in view.runs and view.runs[side].phase == "running" for side in SIDES
     )
     # In the brief form a running side comes first, because its progress is shown nowhere else. The verdicts of a pair
     # are unlabelled, so they keep their order, even while one side's processes are still exiting.
-    for side in sorted(SIDES, key=lambda side: brief and view.pair is None and side not in view.going):
+    for side in sorted(SIDES, key=lambda side: brief and view.pair is None and side not in view.running_sides):
         if side == frozen_side or (
-            brief and side not in view.runs and side not in (*view.going, *view.queued_sides) and view.runs
+            brief and side not in view.runs and side not in (*view.running_sides, *view.queued_sides) and view.runs
         ):
             continue
         if both_running and not view.has_mismatched_runs:
@@ -73,7 +73,7 @@ def _parts(
         unlabelled = brief and view.pair is not None
         label = [] if unlabelled else [(f"{NAMES[side].lower()}{_change_marker(view, side)} ", "dim")]
         parts.append([*label, short_run_state(view, side, verb, compact=compact)])
-        description = view.runs[side].opened if side in view.runs else None
+        description = view.runs[side].description if side in view.runs else None
         if view.has_mismatched_runs and description is not None and not brief:
             seed = "" if ui.presenting else f" seed {description.seed}"
             parts[-1].append((f"{seed}{f' time ×{description.scale:g}' if description.scale != 1 else ''}", "warn"))
@@ -86,15 +86,15 @@ def _change_marker(view: IncidentView, side: str) -> str:
     """Return a star if the side's run used settings other than its defaults."""
     run = view.runs.get(side)
     changed = run is not None and any(
-        run.toggles.get(setting.name, setting.default(side)) != setting.default(side) for setting in view.settings
+        run.settings.get(setting.name, setting.default(side)) != setting.default(side) for setting in view.settings
     )
     return CHANGED_MARK if changed else ""
 
 
 def _seed_and_time_scale(view: IncidentView, ui: UiState) -> list[list[Span]]:
     """Render the seed and time scale, if the displayed runs share them."""
-    common = next((run.opened for run in view.runs.values() if run.opened is not None), None)
-    if ui.screen == "incidents" or view.card is None or common is None or view.has_mismatched_runs:
+    common = next((run.description for run in view.runs.values() if run.description is not None), None)
+    if ui.screen == "incidents" or view.incident is None or common is None or view.has_mismatched_runs:
         return []
     parts: list[list[Span]] = [] if ui.presenting else [[(f"seed {common.seed}", "dim")]]
     return [*parts, *([[(f"time ×{common.scale:g}", "warn")]] if common.scale != 1 else [])]

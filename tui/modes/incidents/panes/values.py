@@ -9,7 +9,7 @@ In every function, `name` is the name of a table row and `i` is the index of a c
 
 from __future__ import annotations
 
-from scenarios.card.view import Column, read_measure
+from scenarios.card.view import Column, parse_show
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.widgets.drawing.spans import bar
@@ -29,14 +29,14 @@ def counter_glyph_and_style(run: RunView, i: int) -> tuple[str, str]:
     """Return the glyph and style of a counter."""
     counter = run.view.counter[i]
     rank = rank_of(counter, run.counters[i].compared)
-    if rank < 0 and not run.over and _may_still_reach_minimum(counter):
+    if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
         return _STYLES[0]
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, "", i) else _STYLES[rank]
 
 
 def _may_still_reach_minimum(counter: Column) -> bool:
     """Return whether a counter has a lower bound that further records may still satisfy."""
-    return read_measure(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
+    return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
 def glyph_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
@@ -55,7 +55,7 @@ def is_fault_handled(run: RunView, name: str, i: int) -> bool:
 
 def _is_caused_by_fault(run: RunView, name: str, i: int) -> bool:
     """Return whether a bad value occurs in both runs, or in a run that passed. A counter has the name ""."""
-    return (name, i) in run.struck or (run.outcome is not None and run.outcome.verdict == "PASS")
+    return (name, i) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 
 def value_with_gauge(column: Column, value: object) -> str:

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import entry, load, load_specs
-from scenarios.watch.run_view import FaultSeen
+from scenarios.catalog import find_entry, load_incident, load_specs
+from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN, run_of, started, storm
@@ -22,7 +22,7 @@ from tui.modes.demo.panes.stage import MARGIN
 from tui.modes.demo.panes.steps import presenter_status_row
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.timeline import LEGEND
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
@@ -51,8 +51,8 @@ def text_at(
 
 
 def _without_words(view: IncidentView) -> IncidentView:
-    assert view.card is not None
-    return replace(view, card=replace(view.card, demo=None))
+    assert view.incident is not None
+    return replace(view, incident=replace(view.incident, demo=None))
 
 
 @pytest.mark.parametrize("step", DemoState.STEPS)
@@ -74,24 +74,26 @@ def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
 @pytest.mark.parametrize("size", SIZES[:2])
 def test_question_is_complete_and_hides_the_answer(size: tuple[int, int]) -> None:
     view = MOMENTS["nothing yet"]
-    assert view.card is not None
-    asked = view.card.questions
+    assert view.incident is not None
+    asked = view.incident.questions
     text = text_at("question", view, size=size)
-    for part in (asked.headline, asked.guess, *(answer.text for answer in asked.guesses)):
+    for part in (asked.headline, asked.outcome_question, *(answer.text for answer in asked.outcomes)):
         assert part in text
     plain = text_at(
-        "question", replace(view, card=replace(view.card, questions=replace(asked, headline="", guess=""))), size=size
+        "question",
+        replace(view, incident=replace(view.incident, questions=replace(asked, headline="", outcome_question=""))),
+        size=size,
     )
     for answer in asked.causes:
         assert " ".join(answer.text.split()[:4]) in plain
-    assert view.card.title not in text_at("question", view, "stage_title", (114, 1))
-    assert view.card.title in text_at("lesson", view, "stage_title", (114, 1))
+    assert view.incident.title not in text_at("question", view, "stage_title", (114, 1))
+    assert view.incident.title in text_at("lesson", view, "stage_title", (114, 1))
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
 def test_impact_uses_the_demo_counter_on_both_sides(size: tuple[int, int]) -> None:
     before, after = (text_at("canonical", view, size=size) for view in (incidents_at(0.5), MOMENTS["over"]))
-    demo = load(load_recorded_runs().slug).card.demo
+    demo = load_incident(load_recorded_runs().slug).spec.demo
     assert demo is not None
     assert before.count(demo.counter.title) == after.count(demo.counter.title) == 2
     assert all(line.rstrip() in after for line in render_digits(10))
@@ -114,15 +116,15 @@ def test_impact_without_a_demo_counter_uses_records_then_the_verdict(
 @pytest.mark.parametrize("size", SIZES[:2])
 def test_lesson_is_complete_and_lists_changed_settings(size: tuple[int, int]) -> None:
     view = MOMENTS["over"]
-    assert view.card is not None
+    assert view.incident is not None
     assert view.differences is not None
     words = " ".join(text_at("lesson", view, size=size).split())
-    assert view.card.lesson in words
+    assert view.incident.lesson in words
     assert all(name in words for name in view.differences.settings)
     assert "\u00a0" not in text_at("lesson", view, size=size)
     values = {"broken": "off", "canonical": "on"}
     runs = {
-        side: replace(run, toggles={f"setting_{i}": values[side] for i in range(9)}) for side, run in view.runs.items()
+        side: replace(run, settings={f"setting_{i}": values[side] for i in range(9)}) for side, run in view.runs.items()
     }
     shown = text_at("lesson", replace(view, runs=runs), size=size)
     assert shown.count("off → on") == 9, "none is torn apart"
@@ -131,12 +133,12 @@ def test_lesson_is_complete_and_lists_changed_settings(size: tuple[int, int]) ->
 
 def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
-    assert run.opened is not None
-    bare = replace(run, opened=replace(run.opened, view=replace(run.view, counter=())), counters=())
+    assert run.description is not None
+    bare = replace(run, description=replace(run.description, view=replace(run.view, counter=())), counters=())
     found = impact_of(bare)
     assert found is not None
     assert found.caption == "of 10 orders affected"
-    assert impact_of(replace(bare, went_ns=0)) is None
+    assert impact_of(replace(bare, workload_start_ns=0)) is None
 
 
 def test_every_bad_condition_has_a_description() -> None:
@@ -148,8 +150,10 @@ def test_every_bad_condition_has_a_description() -> None:
 
 def test_repeated_fault_shares_one_lane() -> None:
     run = incidents_at().runs["broken"]
-    long = FaultSeen(0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.went_ns, run.went_ns + 2_000_000_000)
-    short = replace(long, ms=100.0, ended_ns=run.went_ns + 100_000_000)
+    long = ObservedFault(
+        0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.workload_start_ns, run.workload_start_ns + 2_000_000_000
+    )
+    short = replace(long, ms=100.0, ended_ns=run.workload_start_ns + 100_000_000)
     (alone,), (both,) = (lanes([replace(run, faults=faults)], [60], 20) for faults in ((long,), (long, short)))
     assert both == alone
     assert both[0][1][0].count("▒") > 20
@@ -165,7 +169,7 @@ def test_excess_processes_are_counted() -> None:
 
 @pytest.mark.parametrize("slug", [card.scenario.slug for card in load_specs()])
 def test_every_incident_fits_a_small_terminal(slug: str) -> None:
-    view = IncidentView(card=build_incident_card(entry(slug)))
+    view = IncidentView(incident=build_incident_details(find_entry(slug)))
     for step in ("question", "remedies", "lesson"):
         ui = ui_state(DemoState((slug,), step=step), screen="demo")
         whole, small = (
@@ -184,9 +188,9 @@ def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
     broken, fixed = card.variant_settings("broken"), card.variant_settings("canonical")
     changed = [(name, broken[name], fixed[name]) for name in broken if broken[name] != fixed[name]]
     assert changed
-    not_started = IncidentView(card=build_incident_card(entry(card.slug)))
-    run = run_of(card.slug, started([proc.name for proc in card.proc]), 1_000)
-    running = replace(not_started, runs={"broken": run, "canonical": replace(run, toggles=fixed)})
+    not_started = IncidentView(incident=build_incident_details(find_entry(card.slug)))
+    run = run_of(card.slug, started([proc.name for proc in card.processes]), 1_000)
+    running = replace(not_started, runs={"broken": run, "canonical": replace(run, settings=fixed)})
     for view in (not_started, running):
         text = text_at(step, view, size=size, slugs=(card.slug,)).partition("Changed:")[2]
         assert re.findall(r"(\S+) (\S+) → (\S+)", text)[: len(changed) + 1] == changed
@@ -226,10 +230,10 @@ def test_inconclusive_run_is_reported_as_inconclusive() -> None:
 )
 def test_incident_diagram_replaces_the_timeline(scene: str, sign: str) -> None:
     view = DRAWN[scene]
-    assert view.card is not None
+    assert view.incident is not None
     for width, height in SIZES[:2]:
         rows = MODES.load_selector("stage")(
-            view, ui_state(DemoState((view.card.slug,), step="broken"), screen="demo"), width, height
+            view, ui_state(DemoState((view.incident.slug,), step="broken"), screen="demo"), width, height
         )
         text = "\n".join("".join(part for part, _ in row) for row in rows)
         assert len(rows) <= height
@@ -248,9 +252,11 @@ def test_recording_is_labelled_with_its_date() -> None:
     view = MOMENTS["over"]
     assert "recorded" not in text_at("canonical", view, "stage_steps")
     run = view.runs["broken"]
-    assert run.opened is not None
-    old = replace(run, opened=replace(run.opened, run_dir="/runs/20260101-091203.123-stale-lock-holder-broken"))
-    view = replace(view, runs={**view.runs, "broken": old}, ours=frozenset())
+    assert run.description is not None
+    old = replace(
+        run, description=replace(run.description, run_dir="/runs/20260101-091203.123-stale-lock-holder-broken")
+    )
+    view = replace(view, runs={**view.runs, "broken": old}, session_run_dirs=frozenset())
     for width in (40, 60, 80, 114):
         assert text_at("broken", view, "stage_steps", (width, 1)).endswith("   recorded 1 Jan 09:12")
 
@@ -278,7 +284,7 @@ def test_large_numerals_render_all_digits() -> None:
 
 
 def test_agenda_lists_incidents_without_their_names() -> None:
-    told = [card.demo.headline if card.demo is not None else card.seed.task for card in load_specs()]
+    told = [card.demo.headline if card.demo is not None else card.report.task for card in load_specs()]
     demo = DemoState(
         tuple(card.slug for card in load_specs()), headlines=tuple(told), index=1, agenda_cursor=20, elapsed_s=754
     )
@@ -301,7 +307,7 @@ def test_headline_and_impact_fit_a_small_terminal(card: IncidentSpec) -> None:
 
 def test_status_row_shows_whether_the_next_run_is_ready() -> None:
     view = MOMENTS["over"]
-    waiting = replace(view.runs["canonical"], phase="waiting", went_ns=0, outcome=None)
+    waiting = replace(view.runs["canonical"], phase="waiting", workload_start_ns=0, outcome=None)
     for step, runs, more, said in (
         ("remedies", {"canonical": waiting}, {}, "ready"),
         ("remedies", {}, {"going": ("broken",), "queued_sides": ("canonical",)}, "after the broken run"),
@@ -330,13 +336,15 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
 def test_status_row_shows_whether_the_current_run_has_finished() -> None:
     over, going = (
         MOMENTS["over"],
-        replace(MOMENTS["both run"], going=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0}),
+        replace(
+            MOMENTS["both run"], running_sides=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0}
+        ),
     )
     for step in ("broken", "canonical"):
         for view, said in (
             (over, "this run has finished"),
             (going, f"this run is in progress, about {going.remaining_s(step):.0f} s left"),
-            (replace(going, going=()), "this run is in progress"),  # a recording
+            (replace(going, running_sides=()), "this run is in progress"),  # a recording
             (replace(going, runs={step: replace(going.runs[step], phase="ending")}), "checking this run's records"),
         ):
             row = "".join(text for text, _ in presenter_status_row(view, ui_at(step)))

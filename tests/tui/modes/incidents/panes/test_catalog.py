@@ -7,21 +7,21 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import entries, read_all
-from scenarios.watch.run_view import AskedFault
+from scenarios.catalog import list_entries, scan_specs
+from scenarios.watch.run_view import PendingFault
 from tests.tui.builders import ui_state
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS, VIEWS, text_of
 from tui.modes.incidents.panes.catalog import rows
 from tui.modes.incidents.panes.narrator import sentence
 from tui.modes.incidents.panes.run_status import run_state_text
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 
 
 def test_catalog_shows_availability_and_latest_verdicts() -> None:
-    *others, last = OVER.listed
-    view = replace(OVER, listed=(*others, replace(last, implemented=False)))
+    *others, last = OVER.catalog
+    view = replace(OVER, catalog=(*others, replace(last, implemented=False)))
     text = "\n".join(text_of("incidents", view, UIS["list"]))
     assert "▸02 stale-lock-holder" in text
     assert re.search("FAIL +PASS", text)
@@ -46,19 +46,21 @@ def test_invalid_spec_shows_its_error() -> None:
     assert line.endswith("invalid spec")
     assert LISTED[0].spec_error in sentence(VIEWS["hard list"], ui)[0]
     wrong = replace(
-        OVER, card=replace(OVER.card, implemented=False, settings=(), spec_error=LISTED[0].spec_error), runs={}
+        OVER, incident=replace(OVER.incident, implemented=False, settings=(), spec_error=LISTED[0].spec_error), runs={}
     )  # type: ignore[type-var]
     assert LISTED[0].spec_error in " ".join(" ".join(text_of("incident_details", wrong)).split())
     assert LISTED[0].spec_error in sentence(wrong, UIS["run"])[0]
 
 
 def test_running_incident_is_marked_when_not_selected() -> None:
-    running = replace(OVER, going=("broken",), queued_sides=("canonical",))
+    running = replace(OVER, running_sides=("broken",), queued_sides=("canonical",))
     background_view = ui_state(screen="incidents", slug="lock-leak-crash")
-    other = replace(OVER, card=None, runs={}, background_view=running)
+    other = replace(OVER, incident=None, runs={}, background_view=running)
     lines = ["".join(text for text, _ in row).rstrip() for row in rows(other, background_view, 70, 40)]
     assert [line for line in lines if "▶" in line] == ["▶02 stale-lock-holder         running        queued"]
-    asking = replace(running, runs={"broken": replace(running.runs["broken"], asks=(AskedFault("pause", "w1"),))})
+    asking = replace(
+        running, runs={"broken": replace(running.runs["broken"], pending_faults=(PendingFault("pause", "w1"),))}
+    )
     assert any(
         "needs input" in text
         for row in rows(replace(other, background_view=asking), background_view, 70, 40)
@@ -76,6 +78,8 @@ def test_run_shows_its_expected_duration() -> None:
 
 
 def test_details_of_every_incident_wrap_without_truncation() -> None:
-    for found in entries(read_all()):
-        lines = text_of("incident_details", IncidentView(card=build_incident_card(found)), UIS["list"], 56, 1_000)
+    for found in list_entries(scan_specs()):
+        lines = text_of(
+            "incident_details", IncidentView(incident=build_incident_details(found)), UIS["list"], 56, 1_000
+        )
         assert not [line for line in lines if line.endswith("…")], found.row.slug

@@ -7,7 +7,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from scenarios.watch.run_view import FaultSeen
+from scenarios.watch.run_view import ObservedFault
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import PANES, UIS, VIEWS, render_rows, text_of
 from tui.modes.incidents.panes.run_status import notable_settings
@@ -25,13 +25,13 @@ SAID = {
 def touched() -> dict[str, IncidentView]:
     """Return the run unchanged, with a changed setting, and with a manual fault."""
     run = incidents_at(1.6).runs["broken"]
-    hand = FaultSeen(-1, "cut", "w1 | w2 payd", "hand", None, run.went_ns + 500_000_000)
+    hand = ObservedFault(-1, "cut", "w1 | w2 payd", "hand", None, run.workload_start_ns + 500_000_000)
     card = replace(hand, step=0, on="time")
     alone = {"broken": run}
     return {
         "untouched": incidents_at(1.6, ("broken",)),
         "a toggle": replace(
-            incidents_at(1.6), runs={"broken": replace(run, toggles={**run.toggles, "watchdog": "on"})}
+            incidents_at(1.6), runs={"broken": replace(run, settings={**run.settings, "watchdog": "on"})}
         ),
         "by hand": replace(incidents_at(1.6), runs={**alone, "broken": replace(run, faults=(hand,))}),
         "by the card": replace(incidents_at(1.6), runs={**alone, "broken": replace(run, faults=(card,))}),

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.card.view import Column, Curve, View
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines
 from scenarios.watch.run_view import RunView
 from tests.tui.golden.recorded_runs import incidents_at
@@ -25,7 +25,7 @@ VIEW = View(
 
 def run(levels: dict[int, int], ends_s: int, *, reverse: bool = False, view: View = VIEW) -> RunView:
     """Build a run from a mapping of seconds to tokens."""
-    opened = incidents_at().runs["broken"].opened
+    opened = incidents_at().runs["broken"].description
     assert opened is not None
     told = [
         RecordLines(
@@ -42,7 +42,7 @@ def run(levels: dict[int, int], ends_s: int, *, reverse: bool = False, view: Vie
         *(reversed(told) if reverse else told),
         Clock(ends_s * SECOND, 0),
     ]
-    return fold_all(RunView(), news)
+    return apply_updates(RunView(), news)
 
 
 def drawn(
@@ -56,7 +56,7 @@ def drawn(
 
 
 def playing(left: RunView, right: RunView) -> IncidentView:
-    return IncidentView(runs={"broken": left, "canonical": right}, going=("broken", "canonical"))
+    return IncidentView(runs={"broken": left, "canonical": right}, running_sides=("broken", "canonical"))
 
 
 RISES, FLAT = run({1: 0, 6: 3_000, 11: 6_000, 12: 0}, 21), run({1: 0, 3: 200}, 11)
@@ -116,7 +116,7 @@ def test_chart_adapts_to_the_available_space(width: int, height: int) -> None:
 def test_count_curve_is_cumulative(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("scenarios.watch.run_view.CURVE_MAX", 3)
     counted = Curve(title="arrived:", of="ledger/payd:served", show="count", full=10)
-    opened = replace(RISES.opened, view=View(curve=(counted,)), rows=())  # type: ignore[arg-type]
+    opened = replace(RISES.description, view=View(curve=(counted,)), rows=())  # type: ignore[arg-type]
     lines = [{"mono_ns": (1 + number) * SECOND, "kind": "served"} for number in range(10)]
     running = RecordLines("phases.jsonl", 1, ({"mono_ns": SECOND, "phase": "running"},))
     news = [
@@ -124,6 +124,6 @@ def test_count_curve_is_cumulative(monkeypatch: pytest.MonkeyPatch) -> None:
         RecordLines("ledger/payd.jsonl", 8, tuple(lines[7:])),
         Clock(11 * SECOND, 0),
     ]
-    whole = fold_all(RunView(), [opened, running, *news])
+    whole = apply_updates(RunView(), [opened, running, *news])
     assert len(whole.curves[0]) == 3
     assert " arrived: peak 10 in 10.0 s" in drawn("broken", whole, whole)

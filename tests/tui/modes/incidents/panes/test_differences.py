@@ -16,7 +16,13 @@ SETTINGS = {"fencing": ("off", "on")}
 @pytest.mark.parametrize(("broken", "said"), [("10", "fixed by"), ("0", "settings")])
 def test_settings_are_credited_only_if_results_differ(broken: str, said: str) -> None:
     found = Differences(
-        "orders", (), (), 10, {"violations": Change(Value(broken), Value("0"))}, SETTINGS, cure=("fencing",)
+        "orders",
+        (),
+        (),
+        10,
+        {"violations": Change(Value(broken), Value("0"))},
+        SETTINGS,
+        sufficient_settings=("fencing",),
     )
     assert [line.split("  ")[1] for line in render_plain_text(found, 80)] == ["totals", said]
 
@@ -27,7 +33,9 @@ def test_settings_are_credited_only_if_results_differ(broken: str, said: str) ->
 )
 def test_only_the_minimal_fix_is_credited(cure: tuple[str, ...], said: list[str]) -> None:
     settings = {"fencing": ("off", "on"), "lock": ("redis", "raft")}
-    found = Differences("orders", (), (), 10, {"violations": Change(Value("10"), Value("0"))}, settings, cure=cure)
+    found = Differences(
+        "orders", (), (), 10, {"violations": Change(Value("10"), Value("0"))}, settings, sufficient_settings=cure
+    )
     told = [line.strip() for line in render_plain_text(found, 80)[1:]]
     assert all(line.startswith(start) for line, start in zip(told, said, strict=True)), told
 
@@ -35,7 +43,7 @@ def test_only_the_minimal_fix_is_credited(cure: tuple[str, ...], said: list[str]
 def test_rule_uses_its_display_name() -> None:
     rules = {"apart": Change(Value("9", -1), Value("0"))}
     found = Differences(
-        "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_words={"apart": "keys that differ"}
+        "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_names={"apart": "keys that differ"}
     )
     assert render_plain_text(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
 
@@ -55,19 +63,19 @@ def _compared() -> IncidentView:
         10,
         {"violations": Change(Value("10"), Value("0"))},
         {"lock": ("redis", "raft"), "fencing": ("off", "on")},
-        cure=("lock",),
+        sufficient_settings=("lock",),
     )
     card = IncidentDetails(
         "made-up", 1, "", implemented=True, sections=(), lesson="Let the resource refuse the past. " * 4
     )
-    return IncidentView(card=card, differences=found)
+    return IncidentView(incident=card, differences=found)
 
 
 def test_setting_descriptions_are_shown_only_if_all_fit() -> None:
     view = _compared()
     fencing = SettingInfo("lock", ("redis", "raft"), "redis", "raft", live=False, help="where the lock lives")
-    assert view.card is not None
-    view = replace(view, card=replace(view.card, settings=(fencing,)))
+    assert view.incident is not None
+    view = replace(view, incident=replace(view.incident, settings=(fencing,)))
     wanted = preferred_height(view, 40)
     assert "lock redis → raft: where the lock lives" in joined_text(rows(view, UiState(), 40, wanted))
     assert "where the lock lives" in joined_text(rows(view, UiState(), 40, wanted - 1))  # blank lines are dropped first
@@ -77,14 +85,14 @@ def test_setting_descriptions_are_shown_only_if_all_fit() -> None:
 @pytest.mark.parametrize(("by_hand", "told"), [((), True), (("pause w1",), False)])
 def test_root_cause_is_shown_only_for_the_original_faults(by_hand: tuple[str, ...], told: bool) -> None:
     view = incidents_at()
-    assert view.card is not None
+    assert view.incident is not None
     runs = {
-        side: replace(run, outcome=replace(run.outcome, by_hand=by_hand))
+        side: replace(run, outcome=replace(run.outcome, manual_action_log=by_hand))
         for side, run in view.runs.items()
         if run.outcome
     }
     said = joined_text(rows(replace(view, runs=runs), UiState(), 100, 30))
-    assert (view.card.root_cause in said) == told
+    assert (view.incident.root_cause in said) == told
 
 
 def test_decisive_rows_take_priority_over_blank_lines() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.watch.run_view import FaultSeen
+from scenarios.watch.run_view import ObservedFault
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes import pulse
@@ -21,8 +21,8 @@ OVER = incidents_at()
 RUN = replace(OVER.runs["broken"], faults=())
 
 
-def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> FaultSeen:
-    return FaultSeen(0, do, target, "time", ms, RUN.went_ns, hits=hits)
+def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> ObservedFault:
+    return ObservedFault(0, do, target, "time", ms, RUN.workload_start_ns, hits=hits)
 
 
 @pytest.mark.parametrize(
@@ -36,7 +36,7 @@ def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> Fault
         ([fault("cut", "kv5 | kv1 kv2 kv3 kv4", 10_000.0)], ["partitioned kv5 for 10 s"]),
         ([fault("kill", "kv.leader")], ["killed the leader of kv"]),
         (
-            [replace(fault("kill", "w1", 1_000.0), landed_ns=RUN.opens[0])],
+            [replace(fault("kill", "w1", 1_000.0), started_ns=RUN.window_opens_ns[0])],
             ["killed w1, inside the window, restarted after 1 s"],
         ),
         ([fault("cut", "db1 > db2")], ["partitioned the link from db1 to db2"]),
@@ -47,7 +47,7 @@ def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> Fault
         ([fault("drop_response", "batch > payd", hits=10)], ["dropped 10 responses from payd to batch"]),
     ],
 )
-def test_similar_faults_are_described_once_with_their_targets(faults: list[FaultSeen], said: list[str]) -> None:
+def test_similar_faults_are_described_once_with_their_targets(faults: list[ObservedFault], said: list[str]) -> None:
     assert describe_faults(replace(RUN, faults=tuple(faults))) == said
 
 
@@ -55,22 +55,24 @@ def test_simultaneous_faults_follow_spec_order() -> None:
     """The node that the others wait for precedes the nodes that restart immediately."""
     seed = fault("term", "db1", 25_000.0)
     others = [
-        replace(fault("term", f"db{number}", 1_000.0), step=number - 1, landed_ns=RUN.went_ns - number)
+        replace(fault("term", f"db{number}", 1_000.0), step=number - 1, started_ns=RUN.workload_start_ns - number)
         for number in (3, 2)
     ]
-    later = replace(fault("kill", "payd"), landed_ns=RUN.went_ns + 1_000_000_000)
+    later = replace(fault("kill", "payd"), started_ns=RUN.workload_start_ns + 1_000_000_000)
     said = ["terminated db1, restarted after 25 s", "terminated db2 and db3, restarted after 1 s", "killed payd"]
     assert describe_faults(replace(RUN, faults=(*others, seed, later))) == said
 
 
 def test_link_fault_within_a_longer_one_is_omitted() -> None:
-    def ended(ms: int, until_ms: int) -> FaultSeen:
-        return replace(fault("slow", "kv1 | kv2 | kv3", float(ms)), ended_ns=RUN.went_ns + until_ms * 1_000_000)
+    def ended(ms: int, until_ms: int) -> ObservedFault:
+        return replace(
+            fault("slow", "kv1 | kv2 | kv3", float(ms)), ended_ns=RUN.workload_start_ns + until_ms * 1_000_000
+        )
 
     assert describe_faults(replace(RUN, faults=(ended(10_000, 10_000), ended(120, 120)))) == [
         "added latency to all links for 10 s"
     ]
-    later = replace(ended(120, 10_120), landed_ns=RUN.went_ns + 10_000_000_000)
+    later = replace(ended(120, 10_120), started_ns=RUN.workload_start_ns + 10_000_000_000)
     assert len(describe_faults(replace(RUN, faults=(ended(10_000, 10_000), later)))) == 2
 
 
@@ -89,7 +91,7 @@ def test_link_fault_within_a_longer_one_is_omitted() -> None:
         (fault("term", "db.r3"), "rack 3 is down"),
     ],
 )
-def test_active_fault_is_described_in_the_present_tense(struck: FaultSeen, said: str) -> None:
+def test_active_fault_is_described_in_the_present_tense(struck: ObservedFault, said: str) -> None:
     assert describe_active_fault(RUN, struck) == said
 
 
@@ -110,7 +112,7 @@ def test_finished_pair_lists_its_common_faults() -> None:
 
     assert row(OVER) == " ▒ in both runs: paused w1 for 2.5 s, inside the window"
     struck = (
-        replace(fault("pause", "s1", 6_000.0), landed_ns=RUN.opens[0]),
+        replace(fault("pause", "s1", 6_000.0), started_ns=RUN.window_opens_ns[0]),
         fault("cut", "s1 s2 redis1 | s3 s4 s5 redis2", 13_000.0),
     )
     both = replace(OVER, runs={**OVER.runs, "broken": replace(RUN, faults=struck)})

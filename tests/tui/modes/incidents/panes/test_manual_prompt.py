@@ -8,24 +8,24 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.card.model import IncidentSpec
-from scenarios.catalog import entry, load_specs
-from scenarios.watch.run_view import AskedFault, FaultSeen
+from scenarios.catalog import find_entry, load_specs
+from scenarios.watch.run_view import ObservedFault, PendingFault
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import with_late_setting
 from tui.modes.incidents.panes.manual_prompt import summarize_manual_faults
 from tui.modes.incidents.panes.narrator import rows
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
-PAUSE = AskedFault("pause", "w1", 2_500.0)
+PAUSE = PendingFault("pause", "w1", 2_500.0)
 
 
-def asking(*asks: AskedFault) -> IncidentView:
+def asking(*asks: PendingFault) -> IncidentView:
     view = incidents_at(0.1, ("broken",))
     return replace(
         view,
-        runs={"broken": replace(view.runs["broken"], asks=asks, stood_ns=14_000_000_000)},
+        runs={"broken": replace(view.runs["broken"], pending_faults=asks, frozen_ns=14_000_000_000)},
         manual_sides=("broken",),
     )
 
@@ -36,7 +36,7 @@ def told(view: IncidentView, width: int) -> list[str]:
 
 def test_prompt_names_the_target_and_every_answer() -> None:
     assert told(asking(PAUSE), 120) == [
-        f"{build_incident_card(entry('stale-lock-holder')).window}. "
+        f"{build_incident_details(find_entry('stale-lock-holder')).window}. "
         "The run and its clocks are frozen. Inject a fault into w1?",
         "Press enter to pause w1 for 2.5 s (original fault), g to pause 1–9 s, x to kill, "
         ": for a command, or space to skip.",
@@ -56,15 +56,15 @@ def test_prompt_names_the_target_and_every_answer() -> None:
     ],
 )
 def test_prompt_outside_the_window_uses_the_fault_reason(width: int, said: str) -> None:
-    struck = AskedFault("kill", "w2", 1_000.0, "behind the votes: the next four wait there for a fifth")
+    struck = PendingFault("kill", "w2", 1_000.0, "behind the votes: the next four wait there for a fifth")
     assert told(asking(struck), width)[0] == said
 
 
 def test_long_window_description_falls_back_to_the_fault_reason() -> None:
-    view = asking(AskedFault("kill", "w1", 1_000.0, "the failure is known; if there is a log, it is in it"))
-    assert view.card is not None
+    view = asking(PendingFault("kill", "w1", 1_000.0, "the failure is known; if there is a log, it is in it"))
+    assert view.incident is not None
     longer = replace(
-        view, card=replace(view.card, window="a room was refused, and nothing has been given back for a while")
+        view, incident=replace(view.incident, window="a room was refused, and nothing has been given back for a while")
     )
     assert (
         told(longer, 120)[0]
@@ -81,14 +81,16 @@ def test_late_fix_is_reported_immediately(width: int, ends: str) -> None:
 
 
 def test_role_target_is_described_in_words() -> None:
-    assert "Inject a fault into rack 3?" in told(asking(AskedFault("term", "db.r3", 1_000.0, "the third rack")), 120)[0]
-    killed = AskedFault("kill", "kv.leader", 8_000.0, "another leader takes over")
+    assert (
+        "Inject a fault into rack 3?" in told(asking(PendingFault("term", "db.r3", 1_000.0, "the third rack")), 120)[0]
+    )
+    killed = PendingFault("kill", "kv.leader", 8_000.0, "another leader takes over")
     assert told(asking(killed), 80)[0] == "Original fault: another leader takes over. Inject it?"
     assert told(asking(killed), 120)[0].endswith("Inject a fault into the leader of kv?")
 
 
 def test_link_fault_is_abbreviated_on_a_small_terminal() -> None:
-    cut = AskedFault("cut", "america | europe", 6_500.0, "neither shop hears what the other one sells")
+    cut = PendingFault("cut", "america | europe", 6_500.0, "neither shop hears what the other one sells")
     assert told(asking(cut), 80)[0] == "Original fault: neither shop hears what the other one sells. Inject it?"
 
 
@@ -97,11 +99,11 @@ def test_link_fault_is_abbreviated_on_a_small_terminal() -> None:
     "asks",
     [
         (PAUSE,),
-        (AskedFault("cut", "db1 db2 db3 | db4 db5 db6", 8_000.0),),
-        (AskedFault("kill", "db1", 500.0), AskedFault("loss", "a | b")),
+        (PendingFault("cut", "db1 db2 db3 | db4 db5 db6", 8_000.0),),
+        (PendingFault("kill", "db1", 500.0), PendingFault("loss", "a | b")),
     ],
 )
-def test_prompt_is_never_truncated(width: int, asks: tuple[AskedFault, ...]) -> None:
+def test_prompt_is_never_truncated(width: int, asks: tuple[PendingFault, ...]) -> None:
     question, answers = told(asking(*asks), width)
     assert question.endswith("?")
     assert answers.startswith("enter: ")
@@ -111,7 +113,9 @@ def test_prompt_is_never_truncated(width: int, asks: tuple[AskedFault, ...]) -> 
 
 def test_different_offered_faults_are_listed_separately() -> None:
     run = incidents_at(sides=("broken",)).runs["broken"]
-    killed = [FaultSeen(i, "kill", name, "time", 1_000.0, run.opens[0]) for i, name in enumerate(("w1", "w2"))]
+    killed = [
+        ObservedFault(i, "kill", name, "time", 1_000.0, run.window_opens_ns[0]) for i, name in enumerate(("w1", "w2"))
+    ]
     assert summarize_manual_faults(replace(run, answers=("as it happened",), faults=tuple(killed))) == (
         "You killed w1, inside the window, restarted after 1 s, and killed w2, restarted after 1 s"
     )
@@ -119,7 +123,7 @@ def test_different_offered_faults_are_listed_separately() -> None:
 
 def test_additional_targets_are_counted() -> None:
     """A power failure applies the same fault to five processes."""
-    asks = [AskedFault("term", "db1", 25_000.0), *(AskedFault("term", f"db{i}", 1_000.0) for i in range(2, 6))]
+    asks = [PendingFault("term", "db1", 25_000.0), *(PendingFault("term", f"db{i}", 1_000.0) for i in range(2, 6))]
     assert told(asking(*asks), 80)[1].startswith("enter: terminate db1, restart after 25 s (and 4 more)")
 
 
@@ -127,7 +131,9 @@ def test_summary_lists_the_injected_faults() -> None:
     view = incidents_at(sides=("broken",))
     broken = view.runs["broken"]
     assert broken.outcome is not None
-    touched = replace(broken, answers=("as it happened",), outcome=replace(broken.outcome, by_hand=("pause w1",)))
+    touched = replace(
+        broken, answers=("as it happened",), outcome=replace(broken.outcome, manual_action_log=("pause w1",))
+    )
     assert told(replace(view, runs={"broken": touched}), 120) == [
         "You paused w1 for 2.5 s, inside the window: FAIL with 10 violations. Press v to repeat this in both runs."
     ]
@@ -136,35 +142,38 @@ def test_summary_lists_the_injected_faults() -> None:
 @pytest.mark.parametrize(
     ("asks", "said"),
     [
-        ((AskedFault("cut", "w1 | w2 fraud payd", 10_000.0),), "enter: partition w1 for 10 s (original) · space: skip"),
         (
-            (AskedFault("drop_response", "w1 > payd"),),
+            (PendingFault("cut", "w1 | w2 fraud payd", 10_000.0),),
+            "enter: partition w1 for 10 s (original) · space: skip",
+        ),
+        (
+            (PendingFault("drop_response", "w1 > payd"),),
             "enter: drop the responses from payd to w1 (original) · space: skip",
         ),
         (
-            (AskedFault("slow", "w1 | w2 | payd", 500.0),),
+            (PendingFault("slow", "w1 | w2 | payd", 500.0),),
             "enter: add latency to all links for 0.5 s (original) · space: skip",
         ),
         (
-            (AskedFault("cut", "w1 | w2 fraud payd", 9_000.0), AskedFault("pause", "w1", 6_000.0)),
+            (PendingFault("cut", "w1 | w2 fraud payd", 9_000.0), PendingFault("pause", "w1", 6_000.0)),
             "enter: partition w1 for 9 s, and pause w1 for 6 s (original) · space: skip",
         ),
     ],
 )
-def test_link_fault_names_its_links(asks: tuple[AskedFault, ...], said: str) -> None:
+def test_link_fault_names_its_links(asks: tuple[PendingFault, ...], said: str) -> None:
     assert told(asking(*asks), 80)[1] == said
 
 
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_fault_reason_fits_80_columns(card: IncidentSpec) -> None:
     """The prompt uses the reason's first clause, up to a colon or semicolon."""
-    for fault in card.fault:
+    for fault in card.faults:
         said = told(
-            asking(AskedFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.why)), 80
+            asking(PendingFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.why)), 80
         )[0]
         assert re.split("[:;] ", fault.why)[0] in said
 
 
 def test_prompt_mentions_that_one_answer_covers_fifty_restarts() -> None:
-    first = next(card for card in load_specs() if card.slug == "gossip-storm").fault[0]
-    assert "rolling restart of all 50 nodes" in told(asking(AskedFault(first.do, "n1", 20.0, first.why)), 80)[0]
+    first = next(card for card in load_specs() if card.slug == "gossip-storm").faults[0]
+    assert "rolling restart of all 50 nodes" in told(asking(PendingFault(first.do, "n1", 20.0, first.why)), 80)[0]

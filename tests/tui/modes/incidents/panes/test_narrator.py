@@ -5,17 +5,17 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import Entry, entries
+from scenarios.catalog import CatalogEntry, list_entries
 from scenarios.records.outcome import Violations
 from scenarios.watch.messages import NO_FAULT
-from scenarios.watch.run_view import FaultSeen
+from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import with_fields
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
 from tui.modes.incidents.panes.narrator import rows, sentence
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 
 
 @pytest.mark.parametrize(
@@ -43,21 +43,26 @@ def test_active_fault_is_narrated_unless_very_short() -> None:
         "w1 is paused for 1.2 s: behind"
         in sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
     )
-    restarted = tuple(FaultSeen(0, "kill", "w2", "time", 20.0, run.now_ns) for _ in range(3))
+    restarted = tuple(ObservedFault(0, "kill", "w2", "time", 20.0, run.now_ns) for _ in range(3))
     assert "is down" not in sentence(replace(view, runs={"broken": replace(run, faults=restarted)}), UIS["run"])[0]
 
 
 def test_fault_reason_is_shortened_by_whole_clauses() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
-    assert run.opened is not None
+    assert run.description is not None
     long = (
         "behind the votes and before the decision: when it has been passed for 25 transfers, "
         "the next four wait there for a fifth"
     )
-    opened = replace(run.opened, plan=(replace(run.opened.plan[0], why=long), *run.opened.plan[1:]))
+    opened = replace(
+        run.description,
+        planned_faults=(replace(run.description.planned_faults[0], why=long), *run.description.planned_faults[1:]),
+    )
     told = " ".join(
-        " ".join(lines(rows(replace(view, runs={"broken": replace(run, opened=opened)}), UIS["run"], 80, 2))).split()
+        " ".join(
+            lines(rows(replace(view, runs={"broken": replace(run, description=opened)}), UIS["run"], 80, 2))
+        ).split()
     )
     assert told.endswith("behind the votes and before the decision.")
 
@@ -67,14 +72,14 @@ def test_first_of_simultaneous_faults_is_narrated() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     slow, loss = (
-        FaultSeen(step, do, "w1 | w2 | payd", "time", 9_000.0, run.now_ns + step)
+        ObservedFault(step, do, "w1 | w2 | payd", "time", 9_000.0, run.now_ns + step)
         for step, do in ((0, "slow"), (2, "loss"))
     )
     assert (
         "all links have added latency"
         in sentence(replace(view, runs={"broken": replace(run, faults=(slow, loss))}), UIS["run"])[0]
     )
-    later = replace(loss, landed_ns=run.now_ns + 500_000_000)
+    later = replace(loss, started_ns=run.now_ns + 500_000_000)
     assert (
         "all links drop" in sentence(replace(view, runs={"broken": replace(run, faults=(slow, later))}), UIS["run"])[0]
     )
@@ -82,7 +87,7 @@ def test_first_of_simultaneous_faults_is_narrated() -> None:
 
 def test_manual_run_announces_its_prompt() -> None:
     view = replace(incidents_at(0.05, ("broken",)), manual_sides=("broken",))
-    view = replace(view, runs={"broken": replace(view.runs["broken"], opens=(), faults=())})
+    view = replace(view, runs={"broken": replace(view.runs["broken"], window_opens_ns=(), faults=())})
     assert "will freeze at the point of the original fault" in sentence(view, UIS["run"])[0]
 
 
@@ -90,7 +95,7 @@ def test_repeated_manual_action_is_reported_once() -> None:
     view = incidents_at(sides=("broken",))
     outcome = view.runs["broken"].outcome
     assert outcome is not None
-    touched = replace(outcome, by_hand=("type alice", "type alice", "pause w1", "type alice"))
+    touched = replace(outcome, manual_action_log=("type alice", "type alice", "pause w1", "type alice"))
     view = replace(view, runs={"broken": replace(view.runs["broken"], outcome=touched)})
     assert sentence(view, UIS["run"])[0].endswith(
         "manual actions: type alice ×3 and pause w1. Press v to run both variants with the original faults."
@@ -99,32 +104,32 @@ def test_repeated_manual_action_is_reported_once() -> None:
 
 def test_manual_run_is_not_offered_without_faults() -> None:
     view = VIEWS["not run"]
-    assert view.card is not None
+    assert view.incident is not None
     assert "inject the faults manually" in sentence(view, UIS["run"])[0]
-    assert sentence(replace(view, card=replace(view.card, fault_kinds=())), UIS["run"])[0].endswith(
+    assert sentence(replace(view, incident=replace(view.incident, fault_kinds=())), UIS["run"])[0].endswith(
         "b for broken or c for fixed."
     )
 
 
 @pytest.mark.parametrize(
-    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+    "found", [found for found in list_entries() if found.spec is not None], ids=lambda found: found.row.slug
 )
-def test_every_spec_fault_can_be_injected_manually(found: Entry) -> None:
-    assert set(build_incident_card(found).fault_kinds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
+def test_every_spec_fault_can_be_injected_manually(found: CatalogEntry) -> None:
+    assert set(build_incident_details(found).fault_kinds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
 
 
 def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
     """The hint is omitted in the fixed run and with changed settings, where the symptoms may differ."""
     calm = incidents_at(0.05)
-    calm = replace(calm, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
-    assert calm.card is not None
-    assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.card.symptoms)}."
-    assert calm.card.symptoms
+    calm = replace(calm, runs={side: replace(run, window_opens_ns=(), faults=()) for side, run in calm.runs.items()})
+    assert calm.incident is not None
+    assert sentence(calm, UIS["run"])[0] == f"Watch: {'; '.join(calm.incident.symptoms)}."
+    assert calm.incident.symptoms
     assert "Watch" not in sentence(calm, with_fields(UIS["run"], side="canonical"))[0]
     broken = calm.runs["broken"]
     spared = replace(calm, runs={"broken": replace(broken, answers=("nothing",))})
     assert sentence(spared, UIS["run"])[0].startswith("You skipped the fault in the broken run.")
-    other = replace(calm, runs={"broken": replace(broken, toggles={**broken.toggles, "ttl_ms": "500"})})
+    other = replace(calm, runs={"broken": replace(broken, settings={**broken.settings, "ttl_ms": "500"})})
     assert "Watch" not in sentence(other, UIS["run"])[0]
 
 
@@ -137,26 +142,31 @@ def test_no_runs_hint_waits_until_stored_runs_are_read() -> None:
 def test_first_run_hint_shows_the_expected_duration() -> None:
     """The estimate accounts for parallel or sequential runs."""
     view = replace(VIEWS["not run"], expected_s={"broken": 3.0, "canonical": 9.5})
-    assert view.card is not None
+    assert view.incident is not None
     assert "both variants (about 11 s)," in sentence(view, UIS["run"])[0]
-    alone = replace(view, card=replace(view.card, runs_sequentially=True))
+    alone = replace(view, incident=replace(view.incident, runs_sequentially=True))
     assert "both variants (about 16 s)," in sentence(alone, UIS["run"])[0]
 
 
 def test_long_narration_drops_whole_statements() -> None:
     calm = incidents_at(0.05)
-    assert calm.card is not None
+    assert calm.incident is not None
     card = replace(
-        calm.card,
+        calm.incident,
         symptoms=("two who say that they lead", "with a quorum one, and one that led", "term and leader " * 9),
     )
-    view = replace(calm, card=card, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
+    view = replace(
+        calm, incident=card, runs={side: replace(run, window_opens_ns=(), faults=()) for side, run in calm.runs.items()}
+    )
     said = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
     assert said == "Watch: two who say that they lead; with a quorum one, and one that led."
 
 
 def test_run_with_a_verdict_is_not_narrated_as_running() -> None:
-    assert "the fixed run passed" in sentence(replace(incidents_at(), going=("broken", "canonical")), UIS["run"])[0]
+    assert (
+        "the fixed run passed"
+        in sentence(replace(incidents_at(), running_sides=("broken", "canonical")), UIS["run"])[0]
+    )
 
 
 def test_inconclusive_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
@@ -180,7 +190,7 @@ def test_failed_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
 
 def test_stopped_run_takes_priority_over_an_earlier_run() -> None:
     over = incidents_at()
-    ended = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
+    ended = replace(over.runs["broken"], outcome=None, lost_reason="it was stopped early")
     view = replace(over, runs={**over.runs, "broken": ended})
     assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: it was stopped early."
     assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("The fixed run passed")
@@ -190,20 +200,20 @@ def test_manual_run_names_changed_settings_first() -> None:
     view = incidents_at(sides=("broken",))
     run = view.runs["broken"]
     assert run.outcome is not None
-    now = run.outcome.toggles | {"fencing": "on"}
-    turned = FaultSeen(-1, "set", "fencing=on", "hand", None, run.went_ns, run.went_ns)
+    now = run.outcome.settings | {"fencing": "on"}
+    turned = ObservedFault(-1, "set", "fencing=on", "hand", None, run.workload_start_ns, run.workload_start_ns)
     for begun_with, faults in (
         (now, run.faults),
-        (run.outcome.toggles, (turned, *run.faults)),
+        (run.outcome.settings, (turned, *run.faults)),
     ):  # set before the run, and while it was frozen
-        outcome = replace(run.outcome, by_hand=("pause w1",), toggles=begun_with)
-        answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, toggles=now)
+        outcome = replace(run.outcome, manual_action_log=("pause w1",), settings=begun_with)
+        answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, settings=now)
         said = sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
         assert said.startswith("With fencing=on: FAIL with 10 violations. You paused w1 for 2.5 s")
         assert said.endswith("Press v to repeat this in both runs, with default settings.")
-        assert view.card is not None
+        assert view.incident is not None
         half = replace(
-            view, card=replace(view.card, minimal_fix=("fencing=on", "lock=raft")), runs={"broken": answered}
+            view, incident=replace(view.incident, minimal_fix=("fencing=on", "lock=raft")), runs={"broken": answered}
         )
         assert sentence(half, UIS["run"])[0].startswith(
             "With fencing=on: FAIL with 10 violations. The fix also needs lock=raft. You paused w1"
@@ -214,10 +224,13 @@ def test_manual_setting_change_is_not_offered_for_repeat() -> None:
     view = incidents_at(sides=("broken",))
     run = view.runs["broken"]
     assert run.outcome is not None
-    typed = FaultSeen(-1, "type", "alice", "hand", None, run.went_ns, run.went_ns)
-    now = run.outcome.toggles | {"fencing": "on"}
+    typed = ObservedFault(-1, "type", "alice", "hand", None, run.workload_start_ns, run.workload_start_ns)
+    now = run.outcome.settings | {"fencing": "on"}
     touched = replace(
-        run, outcome=replace(run.outcome, by_hand=("set fencing=on", "type alice")), faults=(typed,), toggles=now
+        run,
+        outcome=replace(run.outcome, manual_action_log=("set fencing=on", "type alice")),
+        faults=(typed,),
+        settings=now,
     )
     for answers, again in (
         (("as it happened",), "Press v to repeat this in both runs, with default settings."),
@@ -259,9 +272,13 @@ def test_inconclusive_reason_fits_a_small_terminal() -> None:
     missed = dict.fromkeys((f"each of the fifty nodes was restarted {i} times" for i in range(5)), False)
     many = replace(view, runs={"broken": replace(run, outcome=replace(run.outcome, coverage=missed))})
     assert "not met: each of the fifty" in " ".join(lines(rows(many, UIS["run"], 80, 2)))
-    late = replace(view, runs={"broken": replace(run, ended_ns=run.went_ns + 12_000_000_000)})
+    late = replace(view, runs={"broken": replace(run, ended_ns=run.workload_start_ns + 12_000_000_000)})
     assert sentence(late, UIS["run"])[0].startswith("Inconclusive: the run timed out")
-    filled = replace(run, ended_ns=run.went_ns + 12_000_000_000, opened=replace(run.opened, fills_time=True))
+    filled = replace(
+        run,
+        ended_ns=run.workload_start_ns + 12_000_000_000,
+        description=replace(run.description, uses_full_duration=True),
+    )
     assert "busy" not in sentence(replace(view, runs={"broken": filled}), UIS["run"])[0]
 
 
@@ -269,10 +286,10 @@ def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
-    harmless = replace(run.outcome, by_hand=("kill w1",), violations=Violations(0, {}, ()))
-    killed = FaultSeen(-1, "kill", "w1", "hand", None, run.went_ns + 1)
+    harmless = replace(run.outcome, manual_action_log=("kill w1",), violations=Violations(0, {}, ()))
+    killed = ObservedFault(-1, "kill", "w1", "hand", None, run.workload_start_ns + 1)
     left = replace(
-        run, ended_ns=run.went_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
+        run, ended_ns=run.workload_start_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
     )
     assert not left.timed_out, "or the next run would be slower"
     said = sentence(replace(view, runs={"broken": left}), UIS["run"])[0]
@@ -283,7 +300,7 @@ def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
 def test_manual_kill_shows_the_restart_key() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
-    killed = FaultSeen(-1, "kill", "w1", "hand", None, run.now_ns - 1_000_000_000)
+    killed = ObservedFault(-1, "kill", "w1", "hand", None, run.now_ns - 1_000_000_000)
     assert sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(
         " Press r to restart it."
     )
@@ -296,7 +313,9 @@ def test_equal_results_are_reported_once() -> None:
     runs = {}
     for side, run in view.runs.items():
         assert run.outcome is not None
-        harmless = replace(run.outcome, verdict="VACUOUS", by_hand=("kill w1",), violations=Violations(0, {}, ()))
+        harmless = replace(
+            run.outcome, verdict="VACUOUS", manual_action_log=("kill w1",), violations=Violations(0, {}, ())
+        )
         runs[side] = replace(run, outcome=harmless)
     assert sentence(replace(view, runs=runs), UIS["run"])[0].startswith(
         "Applied to both runs: kill w1. Result: both had no violations."
@@ -312,7 +331,7 @@ def test_changed_setting_shows_the_run_key() -> None:
     back = replace(turned, overrides={"broken": {"fencing": "off"}})
     assert "the fixed run passed" in sentence(back, UIS["run"])[0]
     run = back.runs["broken"]
-    ran = replace(back, runs={**back.runs, "broken": replace(run, toggles={**run.toggles, "fencing": "on"})})
+    ran = replace(back, runs={**back.runs, "broken": replace(run, settings={**run.settings, "fencing": "on"})})
     assert (
         sentence(ran, UIS["run"])[0]
         == "The next broken run uses the default settings again: press b to run it, or v for both."
@@ -331,13 +350,13 @@ def test_harmless_manual_fault_is_reported() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
-    killed = FaultSeen(-1, "kill", "w1", "hand", None, run.opens[0])
+    killed = ObservedFault(-1, "kill", "w1", "hand", None, run.window_opens_ns[0])
     none = replace(run.outcome.violations, count=0)
     run = replace(
         run,
         faults=(killed,),
         answers=("crash w1",),
-        outcome=replace(run.outcome, by_hand=("kill w1",), violations=none),
+        outcome=replace(run.outcome, manual_action_log=("kill w1",), violations=none),
     )
     told = sentence(replace(view, runs={"broken": run}), UIS["run"])[0]
     assert told == "You killed w1, inside the window. Result: the run had no violations. Press m to retry."
@@ -357,7 +376,7 @@ def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, 
     assert run.outcome is not None
     outcome = replace(
         run.outcome,
-        toggles={**run.outcome.toggles, "fencing": "on"},
+        settings={**run.outcome.settings, "fencing": "on"},
         verdict=verdict,
         violations=replace(run.outcome.violations, count=violations),
     )
@@ -379,14 +398,14 @@ def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, 
 )
 def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str) -> None:
     view = incidents_at(sides=("broken",))
-    run, card = view.runs["broken"], view.card
+    run, card = view.runs["broken"], view.incident
     assert run.outcome is not None
     assert card is not None
-    run = replace(run, outcome=replace(run.outcome, toggles={**run.outcome.toggles, "fencing": "on"}))
+    run = replace(run, outcome=replace(run.outcome, settings={**run.outcome.settings, "fencing": "on"}))
     assert (
         said
         in sentence(
-            replace(view, card=replace(card, minimal_fix=cure), runs={"broken": run}),
+            replace(view, incident=replace(card, minimal_fix=cure), runs={"broken": run}),
             with_fields(UIS["run"], toggle="lock"),
         )[0]
     )
@@ -394,14 +413,14 @@ def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str
 
 def test_fix_takes_priority_over_rule_names() -> None:
     view = incidents_at(sides=("broken",))
-    run, card = view.runs["broken"], view.card
+    run, card = view.runs["broken"], view.incident
     assert run.outcome is not None
     assert card is not None
-    turned = {**run.outcome.toggles, "fencing": "on", "watchdog": "on", "check_before_write": "on"}
+    turned = {**run.outcome.settings, "fencing": "on", "watchdog": "on", "check_before_write": "on"}
     view = replace(
         view,
-        card=replace(card, minimal_fix=("lock=raft", "ttl_ms=10000", "renews=often")),
-        runs={"broken": replace(run, outcome=replace(run.outcome, toggles=turned))},
+        incident=replace(card, minimal_fix=("lock=raft", "ttl_ms=10000", "renews=often")),
+        runs={"broken": replace(run, outcome=replace(run.outcome, settings=turned))},
     )
     shown = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
     assert "The fix is lock=raft, ttl_ms=10000 and renews=often." in shown
@@ -413,9 +432,9 @@ def test_fix_takes_priority_over_rule_names() -> None:
 )
 def test_pass_with_a_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], warned: bool) -> None:
     view = incidents_at(sides=("broken",))
-    run, card = view.runs["broken"], view.card
+    run, card = view.runs["broken"], view.incident
     assert run.outcome is not None
     assert card is not None
-    passed = replace(run.outcome, toggles={**run.outcome.toggles, "fencing": "on"}, verdict="PASS")
-    view = replace(view, card=replace(card, minimal_fix=cure), runs={"broken": replace(run, outcome=passed)})
+    passed = replace(run.outcome, settings={**run.outcome.settings, "fencing": "on"}, verdict="PASS")
+    view = replace(view, incident=replace(card, minimal_fix=cure), runs={"broken": replace(run, outcome=passed)})
     assert ("A reliable fix also needs lock=raft." in sentence(view, UIS["run"])[0]) == warned

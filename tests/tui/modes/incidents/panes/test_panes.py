@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.card.view import Column, View
-from scenarios.catalog import load
-from scenarios.records import Params
+from scenarios.catalog import load_incident
+from scenarios.records import RunParams
 from scenarios.watch.description import describe_run
-from scenarios.watch.fold import fold_all
+from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines
-from scenarios.watch.run_view import Cell, FaultSeen, RunView
+from scenarios.watch.run_view import Cell, ObservedFault, RunView
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN
@@ -30,7 +30,7 @@ from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 OVER = incidents_at()
-EMPTY_RUN = replace(OVER, runs={"broken": RunView()}, going=("broken",))
+EMPTY_RUN = replace(OVER, runs={"broken": RunView()}, running_sides=("broken",))
 
 
 def with_outcome(**fields: object) -> IncidentView:
@@ -43,21 +43,23 @@ def crowded() -> IncidentView:
     """Two hundred orders, three of them charged twice."""
     lines = [{"mono_ns": i, "kind": "charged", "order": f"o-{i:03}", "caller": "w1"} for i in range(200)]
     lines += [{"mono_ns": 500 + i, "kind": "charged", "order": f"o-{i:03}", "caller": "w2"} for i in (7, 77, 177)]
-    opened = replace(OVER.runs["broken"].opened, rows=())  # type: ignore[arg-type]
-    run = fold_all(RunView(), (opened, RecordLines("ledger/payd.jsonl", 1, tuple(lines))))
-    return replace(OVER, runs={"broken": run}, going=("broken",))
+    opened = replace(OVER.runs["broken"].description, rows=())  # type: ignore[arg-type]
+    run = apply_updates(RunView(), (opened, RecordLines("ledger/payd.jsonl", 1, tuple(lines))))
+    return replace(OVER, runs={"broken": run}, running_sides=("broken",))
 
 
 VIEWS = {
     "nothing": IncidentView(),
-    "a list": IncidentView(listed=initial_incident_view().listed),
-    "not built": replace(OVER, card=replace(OVER.card, implemented=False, settings=()), runs={}),  # type: ignore[type-var]
+    "a list": IncidentView(catalog=initial_incident_view().catalog),
+    "not built": replace(OVER, incident=replace(OVER.incident, implemented=False, settings=()), runs={}),  # type: ignore[type-var]
     "not run": replace(OVER, runs={}, stored_runs_loaded=True),
     "starting": EMPTY_RUN,
     "one side": incidents_at(1.6, ("broken",)),
     "going": incidents_at(1.6),
     "over": OVER,
-    "lost": replace(OVER, runs={"broken": replace(OVER.runs["broken"], outcome=None, lost="the runner is gone")}),
+    "lost": replace(
+        OVER, runs={"broken": replace(OVER.runs["broken"], outcome=None, lost_reason="the runner is gone")}
+    ),
     "vacuous": with_outcome(verdict="VACUOUS"),
     "error": with_outcome(verdict="ERROR", why="payd ended with 1: it said nothing"),
     "crowded": crowded(),
@@ -69,12 +71,12 @@ LISTED = tuple(
         line, implemented=False, spec_error="scenarios/a/b/incident.toml: toggle[0].name: expected `str`, got `int`"
     )
     if line.number == 1
-    else replace(line, last={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
+    else replace(line, last_verdicts={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
     if line.number == 2
     else line
-    for line in initial_incident_view().listed
+    for line in initial_incident_view().catalog
 )
-VIEWS["hard list"] = IncidentView(listed=LISTED)
+VIEWS["hard list"] = IncidentView(catalog=LISTED)
 BARS = ("incident_title", "incident_pulse", "incident_narrator")
 PANES = (
     "incidents",
@@ -148,7 +150,7 @@ def test_panels_preview_the_incident_and_fix_before_a_run() -> None:
     broken, canonical = (
         " ".join(" ".join(text_of(name, VIEWS["not run"])).split()) for name in ("broken", "canonical")
     )
-    card = VIEWS["not run"].card
+    card = VIEWS["not run"].incident
     assert card is not None
     assert next(texts[0] for key, _, texts in card.sections if key == "summary") in broken
     assert "fencing=on: " in canonical
@@ -156,7 +158,7 @@ def test_panels_preview_the_incident_and_fix_before_a_run() -> None:
     assert "ttl_ms" not in canonical
     lines = text_of("broken", VIEWS["not run"], width=60, height=5)
     assert [line for line in lines if line.strip()] == lines[:2]
-    cured_by_lock = replace(VIEWS["not run"], card=replace(card, minimal_fix=("lock=raft",)))
+    cured_by_lock = replace(VIEWS["not run"], incident=replace(card, minimal_fix=("lock=raft",)))
     for view, first, other in (
         (VIEWS["not run"], "fencing=on: ", "lock=raft: "),
         (cured_by_lock, "lock=raft: ", "fencing=on: "),
@@ -168,10 +170,10 @@ def test_panels_preview_the_incident_and_fix_before_a_run() -> None:
 
 
 def test_settings_pane_counts_hidden_settings_and_describes_the_selected_one() -> None:
-    assert OVER.card is not None
-    toggles = OVER.card.settings
+    assert OVER.incident is not None
+    toggles = OVER.incident.settings
     many = replace(
-        OVER, card=replace(OVER.card, settings=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
+        OVER, incident=replace(OVER.incident, settings=tuple(replace(toggle, help="word " * 40) for toggle in toggles))
     )
     short = text_of("toggles", many, width=60, height=5)
     assert f"setting 1 of {len(toggles)}" in short[0]
@@ -217,7 +219,7 @@ def test_rows_are_aligned_on_both_sides(width: int, height: int) -> None:
 
 def test_response_faults_are_described() -> None:
     run = incidents_at(1.6).runs["broken"]
-    held = FaultSeen(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
+    held = ObservedFault(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
     for fault, words in (
         (held, "Broken run: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
         (
@@ -235,12 +237,12 @@ def test_response_faults_are_described() -> None:
 def test_proxy_shows_its_link(src: str, dst: str, label: str) -> None:
     run = incidents_at(1.6).runs["broken"]
     fate = RecordLines(
-        "supervisor.jsonl", 1, ({"mono_ns": run.went_ns, "event": "started", "process": "x1", "pid": 4711},)
+        "supervisor.jsonl", 1, ({"mono_ns": run.workload_start_ns, "event": "started", "process": "x1", "pid": 4711},)
     )
-    stands = {"mono_ns": run.went_ns, "process": "x1", "event": "proxy.stands", "src": src, "dst": dst}
+    stands = {"mono_ns": run.workload_start_ns, "process": "x1", "event": "proxy.stands", "src": src, "dst": dst}
     word = RecordLines("trace/x1.jsonl", 1, (stands,))
     for order in ((fate, word), (word, fate)):
-        view = replace(incidents_at(1.6), runs={"broken": fold_all(run, order)})
+        view = replace(incidents_at(1.6), runs={"broken": apply_updates(run, order)})
         (lane,) = [line for line in text_of("incident_timeline", view) if "x1" in line]
         assert lane.startswith(f" x1 ●  {label} ")
         (status,) = incident_status_rows(view, with_fields(UIS["run"], process="x1"), 80)
@@ -248,19 +250,19 @@ def test_proxy_shows_its_link(src: str, dst: str, label: str) -> None:
 
 
 def test_held_lock_shows_owner_and_age_and_stays_visible() -> None:
-    card = load("2pc-in-doubt").card
+    card = load_incident("2pc-in-doubt").spec
     first = describe_run(
-        card, Params(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
+        card, RunParams(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
     )
     second_ns = 1_000_000_000
     names = [f"A{number}" for number in range(1, 11)]
     promised = [{"mono_ns": i, "kind": "prepared", "account": name, "txn": f"t{i}"} for i, name in enumerate(names)]
     ends = [i for i, name in enumerate(names) if name not in ("A2", "A7")]
     ended = [{"mono_ns": second_ns, "kind": "committed", "account": names[i], "txn": f"t{i}"} for i in ends]
-    run = fold_all(
+    run = apply_updates(
         RunView(), (first, RecordLines("ledger/banka.jsonl", 1, (*promised, *ended)), Clock(4 * second_ns, 0))
     )
-    view = replace(OVER, runs={"broken": run}, going=("broken",))
+    view = replace(OVER, runs={"broken": run}, running_sides=("broken",))
     lines = text_of("broken", view, width=78)
     assert next(line.split()[1:4] for line in lines if line.startswith(" A7 ")) == ["t6", "3.9", "s"]
     assert next(line.split()[1] for line in lines if line.startswith(" A1 ")) == "–"
@@ -310,8 +312,8 @@ def test_timelines_share_one_scale() -> None:
 
 def test_manual_fault_is_distinguished_from_spec_faults() -> None:
     run = incidents_at(1.6).runs["broken"]
-    fault = FaultSeen(-1, "kill", "w2", "hand", None, run.went_ns + 10**9)
-    view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, going=("broken",))
+    fault = ObservedFault(-1, "kill", "w2", "hand", None, run.workload_start_ns + 10**9)
+    view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, running_sides=("broken",))
     assert any("kill w2 (you)" in line for line in text_of("incident_timeline", view, width=100))
     assert "modified manually" in text_of("broken", view)[0]
 
@@ -330,13 +332,13 @@ def test_pending_setting_is_not_attributed_to_the_last_run() -> None:
     assert "→ next run" in heading
     assert next(line for line in lines if "fencing" in line).split() == ["▸", "fencing", "→on", "on", "live"]
     assert next(line for line in lines if "ttl_ms" in line).split() == ["ttl_ms", "→500", "1000"]
-    begun = replace(chosen, runs={}, going=("broken",))
+    begun = replace(chosen, runs={}, running_sides=("broken",))
     assert notable_settings(begun, "broken")[0] == ("fencing", "on", True)
     assert "next run" not in text_of("toggles", begun)[0]
 
 
 def test_run_with_changed_settings_is_marked() -> None:
-    broken = replace(OVER.runs["broken"], toggles={**OVER.runs["broken"].toggles, "ttl_ms": "500"})
+    broken = replace(OVER.runs["broken"], settings={**OVER.runs["broken"].settings, "ttl_ms": "500"})
     view = replace(OVER, runs={"broken": broken})
     assert ("ttl_ms", "500", True) in notable_settings(view, "broken")
     assert next(line for line in text_of("toggles", view) if "ttl_ms" in line).split() == ["ttl_ms", "→1000", "1000"]
@@ -345,15 +347,17 @@ def test_run_with_changed_settings_is_marked() -> None:
 def beside(side: str, *, earlier: bool = False, **fields: object) -> IncidentView:
     """Return the pair with one side from an earlier session, or with another seed, scale or settings."""
     run = OVER.runs[side]
-    assert run.opened is not None
+    assert run.description is not None
     assert run.outcome is not None
-    seed, scale = fields.get("seed", run.opened.seed), fields.get("scale", run.opened.scale)
-    changed = replace(run, opened=replace(run.opened, seed=seed, scale=scale), outcome=replace(run.outcome, **fields))
-    ours = OVER.ours - {run.opened.run_dir} if earlier else OVER.ours
-    return replace(OVER, runs={**OVER.runs, side: changed}, ours=ours)
+    seed, scale = fields.get("seed", run.description.seed), fields.get("scale", run.description.scale)
+    changed = replace(
+        run, description=replace(run.description, seed=seed, scale=scale), outcome=replace(run.outcome, **fields)
+    )
+    ours = OVER.session_run_dirs - {run.description.run_dir} if earlier else OVER.session_run_dirs
+    return replace(OVER, runs={**OVER.runs, side: changed}, session_run_dirs=ours)
 
 
-TOGGLED = OVER.runs["canonical"].toggles | {"ttl_ms": "500"}
+TOGGLED = OVER.runs["canonical"].settings | {"ttl_ms": "500"}
 
 
 @pytest.mark.parametrize(
@@ -375,7 +379,7 @@ def test_incomparable_runs_are_not_compared(view: IncidentView) -> None:
 
 
 def test_pair_from_an_earlier_session_is_compared() -> None:
-    assert "the fixed run passed" in sentence(replace(OVER, ours=frozenset()), UIS["run"])[0]
+    assert "the fixed run passed" in sentence(replace(OVER, session_run_dirs=frozenset()), UIS["run"])[0]
 
 
 def test_narration_prefers_the_run_of_this_session() -> None:
@@ -393,7 +397,7 @@ def test_earlier_run_is_labelled() -> None:
     assert ("  earlier run", "warn") in screen.title_suffix("canonical", view, 100)
     assert ("  earlier run", "warn") not in screen.title_suffix("broken", view, 100)
     turned = replace(
-        OVER, runs={"broken": replace(OVER.runs["broken"], toggles=OVER.runs["broken"].toggles | {"ttl_ms": "500"})}
+        OVER, runs={"broken": replace(OVER.runs["broken"], settings=OVER.runs["broken"].settings | {"ttl_ms": "500"})}
     )
     assert screen.title_suffix("broken", turned, 100)[0] == ("  ttl_ms=500*", "warn"), "what was turned stands first"
 
@@ -438,7 +442,7 @@ def test_long_names_are_truncated_at_the_front() -> None:
 def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
-    assert run.opened is not None
+    assert run.description is not None
     here, there = (
         Column(title="here", of="history:ok", show="value"),
         Column(title="there", of="history:ok", show="value", same_as="here"),
@@ -450,7 +454,7 @@ def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> No
         "alone": {1: Cell("v3", 1)},
     }
     view = replace(
-        view, runs={"broken": replace(run, opened=replace(run.opened, view=declared), rows=rows, counters=())}
+        view, runs={"broken": replace(run, description=replace(run.description, view=declared), rows=rows, counters=())}
     )
     lines = [
         "".join(part for part, _ in line).split() for line in run_panel.render_rows(view, "broken", UIS["run"], 100, 20)
@@ -467,10 +471,10 @@ def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> No
 def test_earlier_run_with_other_rows_takes_no_space() -> None:
     both = beside("canonical")
     broken, canonical = both.runs["broken"], both.runs["canonical"]
-    assert broken.opened is not None
-    assert canonical.opened is not None
+    assert broken.description is not None
+    assert canonical.description is not None
     others = {f"other-{name}": row for name, row in canonical.rows.items()}
-    earlier = replace(canonical, rows=others, opened=replace(canonical.opened, rows=tuple(others)))
+    earlier = replace(canonical, rows=others, description=replace(canonical.description, rows=tuple(others)))
     view = replace(both, runs={"broken": broken, "canonical": earlier})
     for side, other in (("broken", "other-"), ("canonical", " order-")):
         text = "\n".join(

@@ -23,7 +23,8 @@ def test_many_processes_are_counted_by_glyph() -> None:
     died = ("supervisor", {"ms": 1_000, "event": "exited", "process": "p9", "status": -9})
     run = run_of("split-brain-scheduler", [*started([f"p{i}" for i in range(60)]), died], 2_000)
     assert (
-        told(view_of("split-brain-scheduler", replace(run, counts={"a": 1}))).strip() == "▸BROKEN [◌9 ●59 ✖1] 1 record"
+        told(view_of("split-brain-scheduler", replace(run, record_counts={"a": 1}))).strip()
+        == "▸BROKEN [◌9 ●59 ✖1] 1 record"
     )
 
 
@@ -47,17 +48,17 @@ def test_changed_setting_is_shown_with_its_result(
     view = incidents_at()
     run = view.runs["broken"]
     assert run.outcome is not None
-    toggles = run.outcome.toggles | {"fencing": "on"}
-    outcome = replace(run.outcome, toggles=toggles, verdict=verdict, violations=Violations(count, {}, ()))
+    toggles = run.outcome.settings | {"fencing": "on"}
+    outcome = replace(run.outcome, settings=toggles, verdict=verdict, violations=Violations(count, {}, ()))
     view = replace(
         view,
-        runs={**view.runs, "broken": replace(run, toggles=toggles, outcome=outcome)},
+        runs={**view.runs, "broken": replace(run, settings=toggles, outcome=outcome)},
         baseline_violations=baseline_violations,
     )
     assert told(view).strip() == f"BROKEN fencing off → on: {said}"
-    assert told(replace(view, going=("broken",))).startswith("▸BROKEN [")
-    assert view.card is not None
-    half = replace(view, card=replace(view.card, minimal_fix=("fencing=on", "lock=raft")))
+    assert told(replace(view, running_sides=("broken",))).startswith("▸BROKEN [")
+    assert view.incident is not None
+    half = replace(view, incident=replace(view.incident, minimal_fix=("fencing=on", "lock=raft")))
     assert (
         told(half).strip()
         == f"BROKEN fencing off → on: {said.replace('fixed', 'partial fix') if verdict == 'PASS' else said}"
@@ -80,11 +81,11 @@ def test_result_of_many_settings_is_not_truncated(turned: dict[str, str], named:
     run = view.runs["broken"]
     assert run.outcome is not None
     outcome = replace(
-        run.outcome, toggles=run.outcome.toggles | turned, verdict="PASS", violations=Violations(0, {}, ())
+        run.outcome, settings=run.outcome.settings | turned, verdict="PASS", violations=Violations(0, {}, ())
     )
     view = replace(
         view,
-        runs={**view.runs, "broken": replace(run, toggles=outcome.toggles, outcome=outcome)},
+        runs={**view.runs, "broken": replace(run, settings=outcome.settings, outcome=outcome)},
         baseline_violations=10,
     )
     assert told(view).strip() == f"BROKEN {named}: FAIL 10 → PASS, fixed"
@@ -94,7 +95,9 @@ def test_late_fix_in_a_manual_run_is_explained() -> None:
     over = incidents_at(sides=("broken",))
     run = over.runs["broken"]
     assert run.outcome is not None
-    over = replace(over, runs={"broken": replace(run, outcome=replace(run.outcome, by_hand=("set fencing=on",)))})
+    over = replace(
+        over, runs={"broken": replace(run, outcome=replace(run.outcome, manual_action_log=("set fencing=on",)))}
+    )
     baseline_violations, late = with_late_setting(over)
     assert told(baseline_violations).startswith("▸BROKEN [")
     assert told(late).strip() == "BROKEN fencing=on was set mid-run: holds taken before never expire"
@@ -106,7 +109,7 @@ def test_inconclusive_manual_run_lists_unmet_conditions() -> None:
     assert run.outcome is not None
     outcome = replace(
         run.outcome,
-        by_hand=("pause w1",),
+        manual_action_log=("pause w1",),
         verdict="VACUOUS",
         coverage={"w1 slept": True, "w2 took its locks": False},
     )

@@ -55,7 +55,7 @@ def test_small_pane_uses_one_line_per_server() -> None:
 
 def test_server_without_records_is_shown() -> None:
     run = seedless()
-    assert "db9" in line_with(racks(RunView(opened=run.opened), UiState(), 58, 8), "db3")
+    assert "db9" in line_with(racks(RunView(description=run.description), UiState(), 58, 8), "db3")
 
 
 def test_process_table_hides_a_dead_leader_role_and_marks_values() -> None:

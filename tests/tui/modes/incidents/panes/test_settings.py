@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.catalog import Entry, entries
+from scenarios.catalog import CatalogEntry, list_entries
 from tests.tui.builders import ui_state
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes.settings import preferred_width, rows
-from tui.modes.incidents.runs import build_incident_card
+from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
 
 @pytest.mark.parametrize(
-    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+    "found", [found for found in list_entries() if found.spec is not None], ids=lambda found: found.row.slug
 )
-def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
-    untouched = IncidentView(card=build_incident_card(found))
+def test_values_and_next_run_label_are_not_truncated(found: CatalogEntry) -> None:
+    untouched = IncidentView(incident=build_incident_details(found))
     other = next(toggle for toggle in untouched.settings if toggle.broken != toggle.fixed)
-    turned = IncidentView(card=untouched.card, overrides={"broken": {other.name: other.fixed}})
+    turned = IncidentView(incident=untouched.incident, overrides={"broken": {other.name: other.fixed}})
     for view in (untouched, turned):
         narrow, wide = (lines(rows(view, UiState(screen="run"), width, 4)) for width in (preferred_width(view), 200))
         assert [line.rstrip() for line in narrow] == [line.rstrip() for line in wide]
@@ -27,10 +27,10 @@ def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
 
 
 @pytest.mark.parametrize(
-    "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
+    "found", [found for found in list_entries() if found.spec is not None], ids=lambda found: found.row.slug
 )
-def test_description_is_complete_on_a_small_terminal(found: Entry) -> None:
-    view = IncidentView(card=build_incident_card(found))
+def test_description_is_complete_on_a_small_terminal(found: CatalogEntry) -> None:
+    view = IncidentView(incident=build_incident_details(found))
     for toggle in view.settings:
         told = lines(rows(view, ui_state(screen="run", toggle=toggle.name), 78, 6))
         assert " ".join(toggle.help.split()) in " ".join(" ".join(told).split())

@@ -30,11 +30,11 @@ def pair(rows: int, sold: dict[str, set[int]]) -> IncidentView:
     runs = {}
     for side in SIDES:
         run: RunView = OVER.runs[side]
-        assert run.opened is not None
+        assert run.description is not None
         cells = {f"u{row}": {i: Cell(1, i) for i in range(5) if i < 4 or row in sold[side]} for row in range(rows)}
         runs[side] = replace(
             run,
-            opened=replace(run.opened, view=View(title="units", rows="unit", column=COLUMNS)),
+            description=replace(run.description, view=View(title="units", rows="unit", column=COLUMNS)),
             rows=cells,
             counters=(),
         )
@@ -69,11 +69,11 @@ def test_differing_rows_take_priority() -> None:
 def test_rows_of_an_earlier_seed_do_not_displace_current_rows() -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     run, earlier = (view.runs[side] for side in SIDES)
-    assert run.opened is not None
-    opened = replace(run.opened, rows=())  # they are named by what happens
+    assert run.description is not None
+    opened = replace(run.description, rows=())  # they are named by what happens
     named = {f"of-1-{name}": cells for name, cells in earlier.rows.items()}
-    other = replace(earlier, rows=named, opened=replace(opened, seed=opened.seed + 1))
-    shown = table(replace(view, runs={"broken": replace(run, opened=opened), "canonical": other}), "broken", 80, 9)
+    other = replace(earlier, rows=named, description=replace(opened, seed=opened.seed + 1))
+    shown = table(replace(view, runs={"broken": replace(run, description=opened), "canonical": other}), "broken", 80, 9)
     assert [line.split()[0] for line in shown if line] == ["units", "u0", "u1", "u2"]
 
 
@@ -124,12 +124,12 @@ def test_counters_that_exactly_fit_are_not_truncated() -> None:
     )
     for side in SIDES:
         run = view.runs[side]
-        assert run.opened is not None
+        assert run.description is not None
         counted = replace(
             run,
-            opened=replace(run.opened, view=replace(run.view, counter=counters)),
+            description=replace(run.description, view=replace(run.view, counter=counters)),
             counters=(Cell(2, 0), Cell(9, 0), Cell(22, 0)),
         )
-        view = replace(view, runs={**view.runs, side: replace(counted, struck=frozenset())})
+        view = replace(view, runs={**view.runs, side: replace(counted, bad_in_both=frozenset())})
     needed = len(" newest version 2  started 9  started with version 1 22 ✖")
     assert table(view, "broken", needed, 9)[0] == " newest version 2  started 9  started with version 1 22 ✖"

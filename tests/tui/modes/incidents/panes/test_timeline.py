@@ -11,7 +11,7 @@ from tests.tui.incident_views import Lines, run_of, started, view_of
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes.timeline import LEGEND, legend, rows
 from tui.modes.incidents.process_order import ordered_processes
-from tui.modes.incidents.reducer import with_existing_run_choices
+from tui.modes.incidents.reducer import reconcile_selection
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import TIMELINE_PANE
 
@@ -110,11 +110,11 @@ def test_lane_with_a_bad_value_is_hidden_last() -> None:
 def test_default_selection_waits_for_the_fault_target() -> None:
     """Clients are known before servers have started."""
     ui = ui_state(screen="run", slug="gc-false-positive")
-    starting = view_of("gc-false-positive", replace(run_of("gc-false-positive", [], 0), went_ns=0))
-    assert with_existing_run_choices(ui, starting).of(IncidentState).process == ""
+    starting = view_of("gc-false-positive", replace(run_of("gc-false-positive", [], 0), workload_start_ns=0))
+    assert reconcile_selection(ui, starting).of(IncidentState).process == ""
     working = view_of("gc-false-positive", run_of("gc-false-positive", started([f"db{i}" for i in range(1, 7)]), 1_000))
-    assert with_existing_run_choices(ui, working).of(IncidentState).process == "db3"
-    assert with_existing_run_choices(with_fields(ui, process="w1"), working).of(IncidentState).process == "w1"
+    assert reconcile_selection(ui, working).of(IncidentState).process == "db3"
+    assert reconcile_selection(with_fields(ui, process="w1"), working).of(IncidentState).process == "w1"
 
 
 @pytest.mark.parametrize(

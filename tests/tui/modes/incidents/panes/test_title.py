@@ -9,7 +9,7 @@ from tests.tui.modes.incidents.panes.test_panes import OVER, beside, text_of
 
 
 def test_differing_seeds_are_shown_per_side() -> None:
-    seed = OVER.runs["broken"].opened.seed  # type: ignore[union-attr]
+    seed = OVER.runs["broken"].description.seed  # type: ignore[union-attr]
     (same,) = text_of("incident_title", OVER, width=200)
     assert same.count(f"seed {seed}") == same.count("seed") == 1
     (other,) = text_of("incident_title", beside("canonical", seed=77), width=200)
@@ -31,7 +31,7 @@ def test_small_terminal_keeps_the_verdicts() -> None:
 
 
 def test_verdict_order_is_stable_during_shutdown() -> None:
-    leaving = replace(OVER, going=("canonical",))
+    leaving = replace(OVER, running_sides=("canonical",))
     assert text_of("incident_title", leaving, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ FAIL 10 │ PASS │ seed 7 "
     )
@@ -39,10 +39,10 @@ def test_verdict_order_is_stable_during_shutdown() -> None:
 
 def test_progress_fits_beside_the_longest_name() -> None:
     view = incidents_at(1.6)
-    assert view.card is not None
+    assert view.incident is not None
     long = replace(
         view,
-        card=replace(view.card, number=16, slug="idempotency-key-collision"),
+        incident=replace(view.incident, number=16, slug="idempotency-key-collision"),
         expected_s=dict.fromkeys(view.runs, 3.0),
     )
     assert text_of("incident_title", long, width=80)[0].startswith(" ╱╱ 16 idempotency-key-collision │ both 2/~3 s ")
@@ -50,11 +50,15 @@ def test_progress_fits_beside_the_longest_name() -> None:
 
 def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
     view = incidents_at(1.6)
-    assert view.card is not None
-    card = replace(view.card, number=10, slug="local-quorum-divergence")
+    assert view.incident is not None
+    card = replace(view.incident, number=10, slug="local-quorum-divergence")
     over = incidents_at().runs["broken"]
     alone = replace(
-        view, card=card, runs={**view.runs, "broken": over}, going=("canonical",), expected_s={"canonical": 24.0}
+        view,
+        incident=card,
+        runs={**view.runs, "broken": over},
+        running_sides=("canonical",),
+        expected_s={"canonical": 24.0},
     )
     assert text_of("incident_title", alone, width=80)[0].startswith(" ╱╱ 10 local-quorum-divergence │ fixed 2/~24 s ")
 
@@ -74,6 +78,6 @@ def test_manual_run_verdict_comes_first_on_a_small_terminal() -> None:
 
 def test_verdict_with_changed_settings_has_a_star() -> None:
     run = OVER.runs["broken"]
-    turned = replace(OVER, runs={"broken": replace(run, toggles=run.toggles | {"fencing": "on"})})
+    turned = replace(OVER, runs={"broken": replace(run, settings=run.settings | {"fencing": "on"})})
     assert "broken* FAIL 10" in text_of("incident_title", turned, width=120)[0]
     assert "*" not in text_of("incident_title", OVER, width=120)[0]

@@ -14,14 +14,14 @@ BROKEN, CANONICAL = (incidents_at().runs[side] for side in ("broken", "canonical
 
 def _with(run: RunView, *cells: int, **more: object) -> RunView:
     """Build a run with one row that was published too often and dropped."""
-    assert run.opened is not None
+    assert run.description is not None
     columns = (
         Column(title="published", of="ledger:published", bad="> 1"),
         Column(title="dropped", of="ledger:dropped", good="> 0"),
     )
     view = View(title="events", column=columns, counter=columns[:1])
     rows = {"event": {i: Cell(value, 0) for i, value in enumerate(cells)}}
-    return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=(Cell(2, 0),), **more)
+    return replace(run, description=replace(run.description, view=view), rows=rows, counters=(Cell(2, 0),), **more)
 
 
 def test_bad_value_on_one_side_is_red() -> None:
@@ -44,7 +44,7 @@ def test_passing_run_has_no_red_values() -> None:
 def test_low_count_is_not_bad_during_the_run() -> None:
     charged = Column(title="charges", of="ledger:charged", bad="< 45")
     over = _with(BROKEN, 2)
-    assert over.opened is not None
-    over = replace(over, opened=replace(over.opened, view=View(title="users", counter=(charged,))))
+    assert over.description is not None
+    over = replace(over, description=replace(over.description, view=View(title="users", counter=(charged,))))
     assert counter_glyph_and_style(over, 0) == ("✖", "bad")
     assert counter_glyph_and_style(replace(over, outcome=None), 0) == ("", "")
