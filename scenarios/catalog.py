@@ -26,10 +26,10 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.input_files import read_input
 from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
-from scenarios.card.model import IncidentSpec, parse_spec, resolve_settings
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
+from scenarios.original_reports import ReportRow, load_report_rows
 from scenarios.records import OracleResult, Records, RunParams
-from scenarios.seed_rows import ReportRow, load_report_rows
+from scenarios.spec.model import IncidentSpec, parse_spec, resolve_settings
 
 _HERE = Path(__file__).parent
 SPEC_FILE = "incident.toml"

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from cluster.net.framing import Codec
-from scenarios.card.links import LinkRule
+from scenarios.spec.links import LinkRule
 
 
 class ProcessConfig(msgspec.Struct, frozen=True):

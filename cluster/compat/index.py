@@ -30,13 +30,13 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "Holds.held": "held_units",
         "Holds.lives": "has_lease",
     },
-    "scenarios.kit.calls": {
+    "scenarios.kit.rpc": {
         "Caller.insist": "call_until_answered",
     },
     "scenarios.kit.ledger_outbox": {
         "Entry.tell": "append_to",
     },
-    "scenarios.transactions._2pc_in_doubt.bankbook": {
+    "scenarios.transactions._2pc_in_doubt.bank_database": {
         "BankDatabase.gave_up": "log_lock_timeout",
     },
     "scenarios.transactions._2pc_in_doubt.leadership": {

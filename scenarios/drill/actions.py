@@ -30,10 +30,10 @@ from cluster.commands.quantities import read_duration
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from scenarios.card.backends import server_names
-from scenarios.card.model import IncidentSpec, parse_setting
-from scenarios.card.view import KIND_FIELD_BY_FOLDER
 from scenarios.drill.plan import Choice
+from scenarios.spec.backends import server_names
+from scenarios.spec.model import IncidentSpec, parse_setting
+from scenarios.spec.view import KIND_FIELD_BY_FOLDER
 
 
 class Verb(StrEnum):

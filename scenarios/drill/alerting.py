@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from scenarios.card.model import IncidentSpec
 from scenarios.records.outcome import AlertFired
+from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import AlertEvaluator, read_record
 from scenarios.watch.messages import RecordLines
 

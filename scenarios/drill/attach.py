@@ -26,11 +26,11 @@ from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
 from cluster.net.framing import Codec
 from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.debrief import describe_key_signal
 from scenarios.drill.driver import ResultCallback
 from scenarios.drill.plan import Plan
 from scenarios.drill.session import DrillSession
+from scenarios.spec.model import IncidentSpec
 
 Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16

@@ -17,10 +17,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.history import CHECKPOINT_NAME, FORMAT, Checkpoint, ClaimedCheckpoint, list_resumable, write
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.session import DrillSession
+from scenarios.spec.model import IncidentSpec
 
 
 def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint | None:

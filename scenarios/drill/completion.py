@@ -6,10 +6,10 @@ The functions are pure. The commands are those of `drill --lines` and of scripts
 from __future__ import annotations
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import VERBS, Verb, command_name, parse_action, resolve_alias
 from scenarios.drill.plan import Plan
 from scenarios.drill.scoring import HINT_COST
+from scenarios.spec.model import IncidentSpec
 
 USAGES = {
     "ack": "ack: acknowledge the page",

@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster.text.escaping import escape_markdown, markdown_code
-from scenarios.card.model import DrillSpec, IncidentSpec
 from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
 from scenarios.drill.effects import SERVED_TOLERANCE
@@ -32,6 +31,7 @@ from scenarios.drill.scoring import (
 )
 from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired, fault_name
+from scenarios.spec.model import DrillSpec, IncidentSpec
 
 NO_ALERT = "no alert fired"
 

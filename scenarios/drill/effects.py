@@ -19,13 +19,13 @@ import msgspec
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import STATE_BYTES_MAX
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import incident_file
 from scenarios.drill.rating import Rating
 from scenarios.drill.scoring import SERVED_MIN
-from scenarios.lines import write_atomically
+from scenarios.record_writer import write_atomically
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome
+from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import evaluate_metric
 
 FORMAT = 1

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import plan as incident_plan
 from scenarios.drill.actions import DrillAction
@@ -21,6 +20,7 @@ from scenarios.drill.lab.driver import LabDriver
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.plan import Plan
 from scenarios.drill.session import DrillSession
+from scenarios.spec.model import IncidentSpec
 
 
 def load_drill_spec(slug: str, seed: int) -> IncidentSpec:

@@ -21,10 +21,10 @@ from cluster.runtime.platform import is_running
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.plan import LEVELS
 from scenarios.drill.scoring import MAX_POINTS, DrillLog, Score, score_drill
-from scenarios.lines import write_atomically
+from scenarios.record_writer import write_atomically
+from scenarios.spec.model import IncidentSpec
 
 FORMAT = 1
 SAVED_DRILLS_MAX = 1_000

@@ -16,8 +16,6 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec, resolve_settings
-from scenarios.card.view import KIND_FIELD_BY_FOLDER
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.driver import ResultCallback
@@ -29,6 +27,8 @@ from scenarios.drill.observer import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan, baseline_uses_fixed_variant
 from scenarios.drill.scoring import BatchResult
 from scenarios.records.outcome import Outcome
+from scenarios.spec.model import IncidentSpec, resolve_settings
+from scenarios.spec.view import KIND_FIELD_BY_FOLDER
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.request import RunOptions, RunRequest

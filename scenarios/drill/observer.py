@@ -12,10 +12,10 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from scenarios.card.model import IncidentSpec
-from scenarios.card.view import KIND_FIELD_BY_FOLDER, field, format_value
 from scenarios.drill.actions import visible_processes
 from scenarios.drill.observations import NS, BatchObservation, ObservedLine, ObservedProcess
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.view import KIND_FIELD_BY_FOLDER, field, format_value
 from scenarios.verdict.metrics import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail

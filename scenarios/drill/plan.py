@@ -18,8 +18,8 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from cluster.core.errors import UsageError
-from scenarios.card.diagnoses import FALSE_ALARM_ID, Diagnosis
-from scenarios.card.model import IncidentSpec, resolve_settings
+from scenarios.spec.diagnoses import FALSE_ALARM_ID, Diagnosis
+from scenarios.spec.model import IncidentSpec, resolve_settings
 
 
 class Choice(msgspec.Struct, frozen=True):

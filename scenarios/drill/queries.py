@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import Verb, resolve_alias
 from scenarios.drill.observations import BatchObservation, Change, ObservedProcess
 from scenarios.drill.plan import Plan
 from scenarios.drill.scoring import HINT_COST
+from scenarios.spec.model import IncidentSpec
 
 LINES_MAX = 20
 HELP = f"""\

@@ -14,10 +14,10 @@ from math import log2
 import msgspec
 from msgspec.structs import force_setattr
 
-from scenarios.card.model import DrillSpec
 from scenarios.drill.actions import DrillAction, Verb, command_name
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
+from scenarios.spec.model import DrillSpec
 
 RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3

@@ -11,8 +11,8 @@ from itertools import count
 from zlib import crc32
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.history import SavedDrill, next_due_incident
+from scenarios.spec.model import IncidentSpec
 
 SEED_COUNT = 2**32
 

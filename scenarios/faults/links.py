@@ -13,10 +13,10 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 
-from scenarios.card.faults import RESPONSE_FAULTS, Fault
-from scenarios.card.links import ActiveLinkFault, LinkRule, Pair, ResponseFault, rules_by_link
 from scenarios.faults.log import CallLater, FaultLog, FaultStep
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
+from scenarios.spec.faults import RESPONSE_FAULTS, Fault
+from scenarios.spec.links import ActiveLinkFault, LinkRule, Pair, ResponseFault, rules_by_link
 
 
 class LinkInjector(Protocol):

@@ -20,11 +20,11 @@ from typing import Any
 
 import msgspec
 
-from scenarios.card.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
-from scenarios.card.model import condition_holds
-from scenarios.card.parts import Trigger, duration_ms, parse_trigger
-from scenarios.lines import LineFile, now_ns
+from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER, Records
+from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
+from scenarios.spec.model import condition_holds
+from scenarios.spec.parts import Trigger, duration_ms, parse_trigger
 
 CallLater = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
 MANUAL_INDEX = -1  # the logged index of every manual step; in memory, their indexes count down from here

@@ -12,11 +12,11 @@ from collections.abc import Callable, Container
 from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Resume, SetToggle, Thaw, Type
 from cluster.core.errors import UsageError
 from scenarios import process_messages as control
-from scenarios.card.faults import Fault, FaultType
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Timeline
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 from scenarios.records import MANUAL_TRIGGER
+from scenarios.spec.faults import Fault, FaultType
 
 VERBS = (
     "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "

@@ -13,12 +13,12 @@ import msgspec
 
 from cluster.commands.model import Command, Cut, DropResponse, HoldResponse, Isolate, Links, Slow, Spoil
 from cluster.core.errors import UsageError
-from scenarios.card.faults import Fault, FaultType
-from scenarios.card.links import Pair, Sides, crossing_pairs
 from scenarios.faults.links import LinkFaults
 from scenarios.faults.log import FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
+from scenarios.spec.faults import Fault, FaultType
+from scenarios.spec.links import Pair, Sides, crossing_pairs
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 

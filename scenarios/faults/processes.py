@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable
 from typing import Literal
 
 from scenarios.faults.log import CallLater, FaultLog, FaultStep
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 
 State = Literal["up", "paused", "gone"]
 _SIGNALS = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}

@@ -20,16 +20,16 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.card.faults import LINK_FAULTS, Fault, FaultType
-from scenarios.card.links import crossing_pairs, parse_link_target
-from scenarios.card.parts import Trigger
 from scenarios.faults.clocks import ClockFaults
 from scenarios.faults.links import LinkFaults, LinkInjector, values_of
 from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep, build_steps
 from scenarios.faults.processes import ProcessFaults
-from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import Arm
+from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import MANUAL_TRIGGER
+from scenarios.spec.faults import LINK_FAULTS, Fault, FaultType
+from scenarios.spec.links import crossing_pairs, parse_link_target
+from scenarios.spec.parts import Trigger
 
 TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled
 VACANT_ROLE_RETRY_MS = 20.0  # the retry interval for a step whose target role is vacant

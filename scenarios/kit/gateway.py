@@ -17,9 +17,9 @@ from collections.abc import Callable
 from typing import Any
 from weakref import WeakValueDictionary
 
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
 from scenarios.kit.limiter import Limiter
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
 
 PIPELINES_PER_USER_MAX = 4  # concurrent pipelines per user
 BAD_GATEWAY = 502  # the service did not respond, so the outcome of the forwarded requests is unknown

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from scenarios.lines import LineFile, now_ns
+from scenarios.record_writer import LineFile, now_ns
 
 
 class History:

@@ -24,8 +24,8 @@ from typing import Any, Literal, Protocol
 import msgspec
 
 from cluster.core.errors import FaultlineError
-from scenarios.kit.calls import CONFLICT, MISMATCH, OK
-from scenarios.lines import now_ns
+from scenarios.kit.rpc import CONFLICT, MISMATCH, OK
+from scenarios.record_writer import now_ns
 
 SCHEMA = "CREATE TABLE IF NOT EXISTS idempotency (key TEXT PRIMARY KEY, kept BLOB NOT NULL)"
 _INSERT = "INSERT INTO idempotency VALUES (?, ?)"

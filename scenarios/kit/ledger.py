@@ -15,7 +15,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from scenarios.lines import GENESIS_HASH, LineFile, digest, encode, now_ns
+from scenarios.record_writer import GENESIS_HASH, LineFile, digest, encode, now_ns
 
 PENDING_MAX = 10_000
 

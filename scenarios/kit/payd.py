@@ -24,11 +24,11 @@ from functools import partial
 from typing import Any
 
 from scenarios.kit import fence, idempotency, ledger_outbox
-from scenarios.kit.calls import OK, STALE, serve
 from scenarios.kit.database import open_db, transaction
 from scenarios.kit.idempotency import IdempotencyGuard, MemoryStore, SqlStore, StatusAndBody, StoreResultCallback
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, STALE, serve
 
 DAY_MS = 86_400_000.0
 # Excluded from the request fingerprint, because they can differ between attempts at the same operation.

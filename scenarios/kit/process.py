@@ -29,7 +29,6 @@ from cluster.processes.zygote import EXIT_CRASHED
 from cluster.workload.run_clock import loop_with_lab_clock, wall_us
 from scenarios.kit.failpoint import Failpoints
 from scenarios.kit.history import History
-from scenarios.lines import LineFile, now_ns, on_lost_record
 from scenarios.process_messages import (
     PROCESS_CODEC,
     RUNNER_CODEC,
@@ -52,6 +51,7 @@ from scenarios.process_messages import (
     Traced,
     TypeText,
 )
+from scenarios.record_writer import LineFile, now_ns, on_lost_record
 
 
 def run(payload: bytes) -> None:

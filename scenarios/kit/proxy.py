@@ -29,13 +29,13 @@ from cluster.faults.plan import LinkFault, compose_links
 from cluster.net.framing import HEADER_BYTES, FrameSplitter
 from cluster.runtime.platform import set_connection_option
 from cluster.workload.run_clock import now_us
-from scenarios.card.links import PROXY_STARTED_EVENT, LinkRule, Pair
-from scenarios.kit.calls import REQUEST_CODEC, RESPONSE_CODEC
 from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_queue import DelayQueue
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
+from scenarios.kit.rpc import REQUEST_CODEC, RESPONSE_CODEC
 from scenarios.process_messages import ResponseIntercepted, RulesApplied, SetLinkRules
+from scenarios.spec.links import PROXY_STARTED_EVENT, LinkRule, Pair
 
 CONNECTIONS_MAX = 256
 _LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends RST instead of FIN

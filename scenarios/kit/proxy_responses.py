@@ -17,8 +17,8 @@ from collections.abc import Iterable
 import msgspec
 
 from cluster.core.errors import ProtocolError
-from scenarios.card.links import ResponseFault
-from scenarios.kit.calls import IN_FLIGHT_MAX, Request, Response
+from scenarios.kit.rpc import IN_FLIGHT_MAX, Request, Response
+from scenarios.spec.links import ResponseFault
 
 
 class ClaimedResponse(msgspec.Struct, frozen=True):

@@ -23,9 +23,9 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import CONFLICT, OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.keys import RULES
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import CONFLICT, OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 
 RETRIES_WHEN_ON = 30
 ATTEMPTS_MAX = 200  # per intent, including attempts that found the server down or busy

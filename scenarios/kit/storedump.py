@@ -21,7 +21,7 @@ import msgspec
 from cluster.backends.ringstore.rowfile import read_removals, read_rows
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 
 BACKEND = "db"
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 
 PIPELINE_SIZE = 25
 _RETRY_S = 0.05

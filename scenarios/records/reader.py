@@ -28,7 +28,7 @@ from cluster.core.errors import UNDECODABLE, FaultlineError
 from cluster.text.documents import DocumentError, check_json_structure
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
-from scenarios.lines import GENESIS_HASH, LINE_BYTES_MAX, digest
+from scenarios.record_writer import GENESIS_HASH, LINE_BYTES_MAX, digest
 from scenarios.records.outcome import Evidence
 from scenarios.records.version import check_version
 

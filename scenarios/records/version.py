@@ -15,7 +15,7 @@ import msgspec
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import STATE_BYTES_MAX
-from scenarios.lines import write_atomically
+from scenarios.record_writer import write_atomically
 
 VERSION: Final = 1
 FILE: Final = "version.json"

@@ -17,12 +17,12 @@ from cluster.backends.etcd.policy import lease_ms
 from cluster.backends.group import INSTALLED_PROGRAMS
 from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
-from scenarios.card.aliases import standard_value
-from scenarios.card.backends import Backend, needed_backends, server_names, server_options
-from scenarios.card.faults import LINK_FAULTS, Fault
-from scenarios.card.links import crossing_pairs, parse_link_target
-from scenarios.card.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_holds
 from scenarios.run.servers import check_packages, substitute_program
+from scenarios.spec.aliases import standard_value
+from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
+from scenarios.spec.faults import LINK_FAULTS, Fault
+from scenarios.spec.links import crossing_pairs, parse_link_target
+from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_holds
 
 Urls = Mapping[str, tuple[str, ...]]
 

@@ -26,13 +26,11 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.owner import ZYGOTE_GONE
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from scenarios import process_messages as control
-from scenarios.card.model import IncidentSpec, with_live_setting
-from scenarios.card.processes import ProcessSpec, resolve_arguments
 from scenarios.faults.links import LinkInjector
 from scenarios.faults.manual import ManualFaults
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
-from scenarios.lines import LineFile, now_ns
+from scenarios.record_writer import LineFile, now_ns
 from scenarios.records import RunParams
 from scenarios.records.outcome import UnexpectedExit
 from scenarios.run.freeze import FreezeOptions, RunFreezer
@@ -40,6 +38,8 @@ from scenarios.run.processes import Processes
 from scenarios.run.proxies import PROXY_APP, Proxies
 from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
+from scenarios.spec.model import IncidentSpec, with_live_setting
+from scenarios.spec.processes import ProcessSpec, resolve_arguments
 from scenarios.watch.messages import GO
 
 READY_DEADLINE_S = 30.0

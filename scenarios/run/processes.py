@@ -28,8 +28,8 @@ from cluster.processes.exits import signal_name
 from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.workload.run_clock import now_us
-from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import PROCESS_CODEC, RUNNER_CODEC, Finish, Hello, ProcessMessage, RunnerMessage
+from scenarios.record_writer import LineFile, now_ns
 from scenarios.records.outcome import UnexpectedExit
 
 _EXIT_GRACE_S = 1.0

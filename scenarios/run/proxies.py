@@ -19,10 +19,10 @@ from cluster.backends.address import ETCD, MQTT, REDIS
 from cluster.backends.group import pid_file
 from cluster.core.errors import UsageError
 from cluster.processes import ports
-from scenarios.card.links import Link, LinkProxy, LinkRule, Pair, backend_of, plan_proxies, proxies_between_members
-from scenarios.card.parts import duration_ms
 from scenarios.process_messages import RunnerMessage, SetLinkRules
 from scenarios.records import RunParams
+from scenarios.spec.links import Link, LinkProxy, LinkRule, Pair, backend_of, plan_proxies, proxies_between_members
+from scenarios.spec.parts import duration_ms
 
 PROXY_APP = "kit.proxy"
 Groups = Mapping[str, tuple[str, ...]]

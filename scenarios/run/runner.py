@@ -27,11 +27,8 @@ from cluster.processes import rundir
 from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.limits import check_limits
 from cluster.processes.zygote import fork_zygote
-from scenarios.card.backends import server_names
-from scenarios.card.faults import failpoints_of
-from scenarios.card.model import IncidentSpec, resolve_settings, spec_for_settings, without_faults
 from scenarios.catalog import Incident
-from scenarios.lines import LineFile, write_atomically
+from scenarios.record_writer import LineFile, write_atomically
 from scenarios.records import RecordsDamaged, RunParams
 from scenarios.records.outcome import Outcome, UnexpectedExit
 from scenarios.records.retention import in_use, prune
@@ -42,6 +39,9 @@ from scenarios.run.freeze import FreezeOptions
 from scenarios.run.orchestrator import Orchestrator, RunEnvironment
 from scenarios.run.servers import check_urls, preloads, prepare_servers
 from scenarios.run.traces import Traces
+from scenarios.spec.backends import server_names
+from scenarios.spec.faults import failpoints_of
+from scenarios.spec.model import IncidentSpec, resolve_settings, spec_for_settings, without_faults
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from scenarios.watch.description import describe_run
 from scenarios.watch.messages import RunFinished

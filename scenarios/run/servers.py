@@ -22,10 +22,10 @@ from cluster.faults.plan import LinkFault
 from cluster.processes import ports
 from cluster.processes.zygote import Report
 from cluster.runtime import extras
-from scenarios.card.backends import Backend, needed_backends, server_names, server_options
-from scenarios.card.links import LinkRule, Pair
-from scenarios.card.model import condition_holds
 from scenarios.records import RunParams
+from scenarios.spec.backends import Backend, needed_backends, server_names, server_options
+from scenarios.spec.links import LinkRule, Pair
+from scenarios.spec.model import condition_holds
 
 Urls = Mapping[str, tuple[str, ...]]
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from scenarios.lines import LineFile, now_ns
+from scenarios.record_writer import LineFile, now_ns
 
 
 class Traces:

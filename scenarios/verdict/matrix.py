@@ -13,8 +13,8 @@ from itertools import product, zip_longest
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec, resolve_settings
 from scenarios.records.outcome import Outcome, variant_name
+from scenarios.spec.model import IncidentSpec, resolve_settings
 from scenarios.verdict.report import violations_by_rule
 
 _WIDTH = 80

@@ -11,16 +11,16 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios import catalog
-from scenarios.card.faults import Fault
-from scenarios.card.model import IncidentSpec, OriginalReport
-from scenarios.card.parts import DurationSpec
-from scenarios.card.view import View, rule_display_name
 from scenarios.catalog import CatalogEntry
 from scenarios.faults.log import comparable_log
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
+from scenarios.original_reports import ReportRow
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome, fault_name, variant_name
-from scenarios.seed_rows import ReportRow
+from scenarios.spec.faults import Fault
+from scenarios.spec.model import IncidentSpec, OriginalReport
+from scenarios.spec.parts import DurationSpec
+from scenarios.spec.view import View, rule_display_name
 from scenarios.verdict.verdicts import LatestVerdict
 
 _EVIDENCE_SHOWN = 3

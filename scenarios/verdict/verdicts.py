@@ -26,7 +26,7 @@ from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
 from scenarios.catalog import Incident, load_incident
-from scenarios.lines import write_atomically
+from scenarios.record_writer import write_atomically
 from scenarios.records import OracleResult, Records, RecordsDamaged
 from scenarios.records.coverage_labels import by_key
 from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, Status, UnexpectedExit, Violations

@@ -10,8 +10,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from scenarios.card.demo import Caption, DemoSpec, HeadlineNumber, counter_comparison
-from scenarios.card.view import evaluate_test, format_value, parse_source
+from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber, counter_comparison
+from scenarios.spec.view import evaluate_test, format_value, parse_source
 from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
 

@@ -7,11 +7,10 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from scenarios.card.model import IncidentSpec, condition_holds, spec_for_settings
 from scenarios.records import Records, RunParams
 from scenarios.records.retention import in_use
+from scenarios.spec.model import IncidentSpec, condition_holds, spec_for_settings
 from scenarios.verdict.verdicts import VERDICT_FILE, read_verdict
-from scenarios.watch.fold import record_time_ns
 from scenarios.watch.messages import (
     LINES_MAX,
     Clock,
@@ -22,6 +21,7 @@ from scenarios.watch.messages import (
     RunFinished,
     RunUpdate,
 )
+from scenarios.watch.reducer import record_time_ns
 from scenarios.watch.tail import Tail
 
 

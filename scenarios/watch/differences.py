@@ -17,7 +17,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from scenarios.card.view import Column, evaluate_test, format_value, parse_show
+from scenarios.spec.view import Column, evaluate_test, format_value, parse_show
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20

@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 
 from cluster.net.framing import Codec
-from scenarios.card.view import View, Window
 from scenarios.records.outcome import Outcome
+from scenarios.spec.view import View, Window
 
 LINES_MAX = 500  # per message
 # Lines that a client may send besides operator commands: start a waiting workload, freeze the run, and resume it.

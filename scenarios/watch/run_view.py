@@ -13,8 +13,8 @@ from typing import Any, Literal
 
 import msgspec
 
-from scenarios.card.view import View
 from scenarios.records.outcome import Outcome
+from scenarios.spec.view import View
 from scenarios.watch.messages import RunDescription
 
 ROWS_MAX = 2_000

@@ -15,7 +15,7 @@ from pathlib import Path
 from cluster.core.errors import UsageError
 from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 from scenarios.watch.messages import (
     RUN_COMMANDS,
     RUN_UPDATES,

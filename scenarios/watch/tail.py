@@ -16,7 +16,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE
 from cluster.text.input_files import open_file
-from scenarios.lines import LINE_BYTES_MAX
+from scenarios.record_writer import LINE_BYTES_MAX
 from scenarios.watch.messages import LINES_MAX, RecordLines
 
 # Read first, so that a fault precedes the records of its effects.

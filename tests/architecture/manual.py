@@ -27,9 +27,9 @@ from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sim.setup import Setup
 from cluster.telemetry.check_names import DISPLAY_NAMES
 from cluster.text import input_limits as limits
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_specs
-from scenarios.lines import LINE_BYTES_MAX
+from scenarios.record_writer import LINE_BYTES_MAX
+from scenarios.spec.model import IncidentSpec
 from tui.cli import input_lines
 from tui.cli import run as command_line
 from tui.modes.debugger.panes import diagram

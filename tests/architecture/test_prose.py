@@ -24,8 +24,8 @@ ALLOWED = {
     "parses a file format": (
         "cluster/check/formats/jepsen_log.py",
         "cluster/sim/repro.py: faultline repro ([1-9][0-9]{0,5})\\Z",
-        "scenarios/card/alerts.py",
-        "scenarios/card/demo.py: counter ",
+        "scenarios/spec/alerts.py",
+        "scenarios/spec/demo.py: counter ",
         "tui/tools/screenshots/svg.py",
     ),
     "parses the output or the errors of other software": (
@@ -38,12 +38,12 @@ ALLOWED = {
         "cluster/runtime/platform.py",
         "cluster/processes/exits.py: oom_kill ",
         "cluster/processes/limits.py",
-        "scenarios/card/model.py",
+        "scenarios/spec/model.py",
     ),
     "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/drill/history.py: goes on",
-        "scenarios/watch/fold.py: goes on",
+        "scenarios/watch/reducer.py: goes on",
     ),
     "converts units and symbols in finished text for display or speech": (
         "cluster/telemetry/durations.py",

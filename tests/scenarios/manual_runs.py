@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.records.outcome import Outcome
 from scenarios.watch.client import RunSession
-from scenarios.watch.fold import apply_updates
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns

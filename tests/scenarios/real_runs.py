@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 
 from scenarios.catalog import load_incident
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 from scenarios.records.outcome import Outcome
 from scenarios.verdict.report import check_case, compare_pair
 from tests.scenarios.faultline_runs import faultline

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import msgspec
 
-from scenarios.card.backends import Backend
-from scenarios.card.faults import Fault
-from scenarios.card.links import Link
 from scenarios.catalog import load_incident
 from scenarios.run.runner import RunOptions, run
+from scenarios.spec.backends import Backend
+from scenarios.spec.faults import Fault
+from scenarios.spec.links import Link
 
 if __name__ == "__main__":
     incident = load_incident("stale-lock-holder")

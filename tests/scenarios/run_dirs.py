@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from scenarios.lines import GENESIS_HASH, digest, encode
+from scenarios.record_writer import GENESIS_HASH, digest, encode
 
 ORDERS = ("order-1", "order-2")
 TOGGLES = {"fencing": "off", "lock": "redis", "ttl_ms": "1000", "watchdog": "off", "check_before_write": "off"}

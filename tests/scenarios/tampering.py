@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from scenarios.lines import GENESIS_HASH, digest, encode
+from scenarios.record_writer import GENESIS_HASH, digest, encode
 
 Touch = Callable[[list[bytes], int], list[bytes]]
 

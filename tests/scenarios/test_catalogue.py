@@ -9,9 +9,9 @@ import sys
 
 import pytest
 
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_incident, load_specs
-from scenarios.seed_rows import load_report_rows
+from scenarios.original_reports import load_report_rows
+from scenarios.spec.model import IncidentSpec
 
 ROWS = {row.slug: row for row in load_report_rows()}
 each_card = pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)

@@ -15,17 +15,17 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.scoring import SERVED_MIN
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
+from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.report import check_case, compare_pair
 from scenarios.verdict.verdicts import VERDICT_FILE, compute_verdict, digests, verify
 from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import apply_updates
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
 from tests.scenarios.tampering import rechained, tampered_versions

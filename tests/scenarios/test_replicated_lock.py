@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.card.links import Link, plan_proxies
 from scenarios.records import Records
+from scenarios.spec.links import Link, plan_proxies
 from scenarios.verdict.verdicts import read_verdict
 
 ROOT = Path(__file__).resolve().parents[2]

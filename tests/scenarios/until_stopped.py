@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from scenarios.faults.processes import ProcessFaults
-from scenarios.lines import LineFile
+from scenarios.record_writer import LineFile
 from scenarios.run import runner
 from scenarios.run.orchestrator import Orchestrator
 from tui.cli import run as command_line

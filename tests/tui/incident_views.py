@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from scenarios.catalog import find_entry, load_incident
 from scenarios.records import RunParams
 from scenarios.watch.description import describe_run
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import ObservedFault, RunView
 from tui.modes.incidents.runs import build_incident_details
 from tui.modes.incidents.view import IncidentView

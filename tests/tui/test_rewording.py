@@ -14,7 +14,7 @@ from scenarios.catalog import find_entry, load_incident, load_specs
 from scenarios.verdict import verdicts
 from scenarios.watch.demo import headline_number
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import apply_updates
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run

@@ -16,7 +16,7 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.option_types import corrected_spelling
 
 if TYPE_CHECKING:
-    from scenarios.card.model import IncidentSpec
+    from scenarios.spec.model import IncidentSpec
     from tui.state import UiState
 
 MINUTES_EACH = 4
@@ -38,7 +38,7 @@ PLAYLIST = {
 
 def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
     """Parse `--only`, a list of incident names or numbers, into slugs in the given order."""
-    from scenarios.seed_rows import load_report_rows
+    from scenarios.original_reports import load_report_rows
 
     slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
     names = [name.strip() for name in text.split(",") if name.strip()]

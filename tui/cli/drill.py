@@ -30,12 +30,12 @@ from tui.cli.user_paths import drills_home, effects_home
 from tui.modes.incidents.time_scale import measure_scale, measure_uncapped_scale
 
 if TYPE_CHECKING:
-    from scenarios.card.model import IncidentSpec
     from scenarios.drill.actions import DrillAction
     from scenarios.drill.history import SavedDrill
     from scenarios.drill.plan import Plan
     from scenarios.drill.scoring import DrillLog
     from scenarios.drill.session import DrillSession
+    from scenarios.spec.model import IncidentSpec
     from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
 

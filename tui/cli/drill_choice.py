@@ -12,7 +12,7 @@ from cluster.core.errors import UsageError
 from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
-    from scenarios.card.model import IncidentSpec
+    from scenarios.spec.model import IncidentSpec
 
 DEFAULT_LEVEL = 2
 

@@ -8,7 +8,6 @@ from typing import Any
 
 from msgspec.structs import asdict
 
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.debrief import (
     ObservedEffect,
     describe_evidence,
@@ -23,6 +22,7 @@ from scenarios.drill.history import SavedDrill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.rating import Rating
 from scenarios.drill.scoring import DrillLog
+from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
 from tui.cli.wrapping import wrap_labelled

@@ -22,8 +22,8 @@ from tui.modes.incidents.time_scale import measure_scale, scale_notice
 from tui.option_types import DecimalNumber, corrected_spelling
 
 if TYPE_CHECKING:
-    from scenarios.card.model import IncidentSpec
     from scenarios.records.outcome import Outcome
+    from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.report import Pair
 
 _EXITS = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
@@ -32,7 +32,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
     """Resolve an incident's number or name, such as `split brain scheduler`, to its slug."""
-    from scenarios.seed_rows import load_report_rows
+    from scenarios.original_reports import load_report_rows
 
     if not words:
         return ""

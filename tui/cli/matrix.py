@@ -25,9 +25,9 @@ from tui.cli.user_paths import effects_home
 from tui.widgets.drawing.spans import listed
 
 if TYPE_CHECKING:
-    from scenarios.card.model import IncidentSpec
     from scenarios.drill.effects import Effects
     from scenarios.records.outcome import Outcome
+    from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.matrix import Row
     from scenarios.watch.request import RunOptions
 
@@ -48,11 +48,11 @@ def command(
     Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. For some
     incidents, it also runs every combination of the values of two related settings.
     """
-    from scenarios.card.model import resolve_settings
     from scenarios.catalog import load_incident
     from scenarios.records.outcome import variant_name
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
+    from scenarios.spec.model import resolve_settings
     from scenarios.verdict.matrix import build_row, build_table, format_matrix, name_of_run, plan_runs
 
     incident = load_incident(slug)

@@ -37,10 +37,10 @@ def command(
     Each test runs the incident with different settings, and checks that the verdict is the one that the root cause
     predicts.
     """
-    from scenarios.card.model import resolve_settings
     from scenarios.catalog import load_incident
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
+    from scenarios.spec.model import resolve_settings
     from scenarios.verdict.report import check_case, format_cases
 
     incident = load_incident(slug)

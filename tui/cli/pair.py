@@ -24,8 +24,8 @@ from tui.cli.wrapping import columns, wrap_report
 from tui.modes.incidents.time_scale import overload_warning
 
 if TYPE_CHECKING:
-    from scenarios.card.model import IncidentSpec
     from scenarios.records.outcome import Outcome
+    from scenarios.spec.model import IncidentSpec
     from scenarios.watch.differences import Differences
 
 VARIANTS = ("broken", "canonical")
@@ -87,7 +87,7 @@ def _differences(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | N
     from scenarios.drill.effects import load_minimal_fix
     from scenarios.watch.description import load_updates
     from scenarios.watch.differences import compare_runs
-    from scenarios.watch.fold import apply_updates
+    from scenarios.watch.reducer import apply_updates
     from scenarios.watch.run_view import RunView
 
     if any(outcome.verdict == "ERROR" for outcome in outcomes):

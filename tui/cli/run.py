@@ -60,11 +60,11 @@ def command(
 
     Exit codes: 0 PASS, 1 FAIL, 2 usage error, 3 VACUOUS (the run proved nothing), 4 ERROR.
     """
-    from scenarios.card.backends import needed_backends
-    from scenarios.card.model import resolve_settings
     from scenarios.catalog import load_incident
     from scenarios.records.outcome import outcome_without_run, variant_name
     from scenarios.run.runner import RunOptions, run
+    from scenarios.spec.backends import needed_backends
+    from scenarios.spec.model import resolve_settings
     from scenarios.verdict.report import format_run
 
     _check_output_options(watch=watch, lines=lines, as_json=as_json, without=without)

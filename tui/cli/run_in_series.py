@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
 def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
     """Run an incident. An environment failure raises if this is the `first` run, and is an ERROR outcome otherwise."""
-    from scenarios.card.model import resolve_settings
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run
+    from scenarios.spec.model import resolve_settings
 
     try:
         return run(incident, options, runs)

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, serve
 
 
 async def main(process: Process) -> None:

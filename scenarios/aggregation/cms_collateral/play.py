@@ -14,7 +14,7 @@ import random
 from typing import Any
 
 from scenarios.aggregation.cms_collateral.callers import ABUSER_IP_PREFIX, PARTNER_IP_PREFIX, visitor_ip
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:

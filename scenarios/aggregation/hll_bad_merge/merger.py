@@ -17,9 +17,9 @@ in Redis.
 from __future__ import annotations
 
 from scenarios.aggregation.hll_bad_merge.shard import KEY_TTL_MS, redis_key, trace_sketch
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import RpcClient
 from scenarios.kit.sketch.hyperloglog import (
     HyperLogLog,
     Incompatible,

@@ -19,8 +19,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, serve
 from scenarios.kit.sketch.hyperloglog import HyperLogLog
 
 PRECISION = 14

@@ -16,8 +16,8 @@ from __future__ import annotations
 
 import asyncio
 
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import RpcClient
 
 BATCH_SIZE = 500
 

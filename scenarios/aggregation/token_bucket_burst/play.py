@@ -12,7 +12,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:

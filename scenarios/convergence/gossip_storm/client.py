@@ -24,8 +24,8 @@ from itertools import cycle
 from cluster.core.types import NodeId
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import SlotCache
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 
 MAX_REDIRECTS = 5
 _TIMEOUT_MS = 1_000.0

@@ -27,9 +27,9 @@ from cluster.workload.run_clock import now_us
 from scenarios.convergence.gossip_storm.datagrams import GossipSocket
 from scenarios.convergence.gossip_storm.member import GossipConfig, Member, SavedState, build_gossip_config
 from scenarios.convergence.gossip_storm.slotmap import Claim
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
-from scenarios.lines import write_atomically
+from scenarios.kit.rpc import OK, serve
+from scenarios.record_writer import write_atomically
 
 MOVED = 301
 GOSSIP_SETTINGS = ("fanout", "boost", "payload", "interval_ms", "pull")

@@ -31,10 +31,10 @@ from itertools import count
 from cluster.core.types import NodeId
 from scenarios.convergence.gossip_storm.node import node_names, read_saved_state
 from scenarios.convergence.gossip_storm.slotmap import Claim, SlotMap
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.lines import now_ns
+from scenarios.kit.rpc import RpcClient
+from scenarios.record_writer import now_ns
 
 
 async def main(process: Process) -> None:

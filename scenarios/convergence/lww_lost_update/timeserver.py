@@ -11,8 +11,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient, serve
 
 POLL_INTERVAL_S = 0.25
 

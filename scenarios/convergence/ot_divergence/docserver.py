@@ -21,9 +21,9 @@ import msgspec
 
 from scenarios.convergence.ot_divergence.keystrokes import active_editors, initial_text
 from scenarios.convergence.ot_divergence.operation_log import OperationLog, Submission
-from scenarios.kit.calls import CONFLICT, OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import CONFLICT, OK, serve
 
 Reply = tuple[int, dict[str, Any]]
 

@@ -27,8 +27,8 @@ from scenarios.convergence.ot_divergence.operation import NO_OP, Operation, appl
 from scenarios.convergence.ot_divergence.peer_session import PeerSession
 from scenarios.convergence.ot_divergence.server_session import ServerSession
 from scenarios.convergence.ot_divergence.session import Session
-from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient
 
 SERVER = "docs"
 

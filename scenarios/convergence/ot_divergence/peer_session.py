@@ -16,8 +16,8 @@ import msgspec
 from scenarios.convergence.ot_divergence.keystrokes import active_editors, initial_text
 from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
 from scenarios.convergence.ot_divergence.peers import Peer, Request
-from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient, serve
 
 
 class PeerSession:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 DRAFT = """
 the night train left late and nobody on board knew why until rain began to hammer against every window while our

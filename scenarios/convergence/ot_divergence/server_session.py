@@ -20,8 +20,8 @@ from scenarios.convergence.ot_divergence.client import Client, Policy
 from scenarios.convergence.ot_divergence.keystrokes import active_editors
 from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
 from scenarios.convergence.ot_divergence.operation_log import Entry
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import RpcClient
 
 
 class ServerSession:

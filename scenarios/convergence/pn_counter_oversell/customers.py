@@ -21,8 +21,8 @@ import asyncio
 from collections.abc import Iterable
 
 from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
-from scenarios.kit.calls import OK, Response, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, Response, RpcClient
 
 Order = dict[str, str]
 _POLL_S = 0.05

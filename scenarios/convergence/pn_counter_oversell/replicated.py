@@ -22,8 +22,8 @@ import msgspec
 
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
 from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
-from scenarios.kit.calls import OK, Handler, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, Handler, OutcomeUnknown, RequestNotSent, RpcClient
 
 C = TypeVar("C", PnCounter, BoundedCounter)
 

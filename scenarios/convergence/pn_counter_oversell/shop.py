@@ -26,9 +26,9 @@ from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, P
 from scenarios.convergence.pn_counter_oversell.raft_inventory import RaftInventory
 from scenarios.convergence.pn_counter_oversell.replicated import BoundedCounterReplica, C, PnCounterReplica
 from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
-from scenarios.kit.calls import OK, Handler, RpcClient, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, Handler, RpcClient, serve
 
 SOLD_OUT = 410
 UNAVAILABLE = 503  # the central store is unreachable

@@ -22,7 +22,6 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.driver import ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
@@ -34,6 +33,7 @@ from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import BatchResult, last_diagnosis
 from scenarios.records.outcome import AlertFired
+from scenarios.spec.model import IncidentSpec
 
 LEADER_TIMEOUT_S = 20.0
 SETTLE_S = 2.0  # time for the clients to find the first leader

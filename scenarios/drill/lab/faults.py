@@ -16,12 +16,12 @@ from zlib import crc32
 import msgspec
 
 from cluster.core.types import NodeId
-from scenarios.card.diagnoses import Diagnosis
-from scenarios.card.model import DrillSpec, IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
-from scenarios.card.processes import ProcessSpec
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
+from scenarios.spec.diagnoses import Diagnosis
+from scenarios.spec.model import DrillSpec, IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
+from scenarios.spec.processes import ProcessSpec
 
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")

@@ -16,7 +16,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 UNITS = 5
 HELD_SKU = "sku3"

@@ -12,7 +12,7 @@ from __future__ import annotations
 import asyncio
 
 from scenarios.election.lock_leak_crash.holds import Holds
-from scenarios.kit.calls import RpcClient
+from scenarios.kit.rpc import RpcClient
 
 RENEWALS_PER_TTL = 4  # lease renewals per lease TTL
 

@@ -26,8 +26,8 @@ from typing import Any
 
 from scenarios.election.lock_leak_crash.holds import Holds
 from scenarios.election.lock_leak_crash.reaper import Reaper
-from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient, serve
 
 NO_UNIT_AVAILABLE = 409
 HOLD_LOST = 410

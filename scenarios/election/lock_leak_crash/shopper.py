@@ -13,8 +13,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, RpcClient
 
 
 async def main(process: Process) -> None:

@@ -19,10 +19,10 @@ from collections.abc import Callable
 from typing import Any
 
 from scenarios.kit import fence
-from scenarios.kit.calls import OK, STALE, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.lines import now_ns
+from scenarios.kit.rpc import OK, STALE, serve
+from scenarios.record_writer import now_ns
 
 RESOURCE = "mail"
 

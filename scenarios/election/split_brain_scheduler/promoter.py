@@ -32,8 +32,8 @@ from cluster.core.errors import FaultlineError
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS
 from cluster.workload.run_clock import now_us
-from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient, serve
 
 PRIMARY = "redis"
 DETECTOR_ALGORITHMS = {"fixed": "timeout", "phi": "akka"}  # `detector` setting -> failure detector algorithm

@@ -24,10 +24,10 @@ import secrets
 from typing import Any
 
 from cluster.core.errors import FaultlineError
-from scenarios.election.split_brain_scheduler.duty import LeaderStore, open_leader_store
-from scenarios.kit.calls import OK, RpcClient
+from scenarios.election.split_brain_scheduler.leader_store import LeaderStore, open_leader_store
 from scenarios.kit.process import Process
-from scenarios.lines import now_ns
+from scenarios.kit.rpc import OK, RpcClient
+from scenarios.record_writer import now_ns
 
 
 async def main(process: Process) -> None:

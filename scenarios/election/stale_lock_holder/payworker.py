@@ -24,8 +24,8 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from scenarios.election.stale_lock_holder.locks import Lock, open_lock
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, RpcClient
 
 
 async def main(process: Process) -> None:

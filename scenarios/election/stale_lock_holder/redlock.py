@@ -23,7 +23,7 @@ from redis.exceptions import RedisError
 from cluster.backends.redis.client import CONNECT_TIMEOUT_S, RedisClient
 from cluster.core.errors import EnvironmentFailed
 from scenarios.kit.redis_lock import RedisLock
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 
 NO_TOKEN = 0
 _DRIFT_FRACTION = 0.01

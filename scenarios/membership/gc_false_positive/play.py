@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster.core.ringstore.placement import Placement
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 NODES = 6
 KEYS = 2_700

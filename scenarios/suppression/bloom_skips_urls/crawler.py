@@ -20,8 +20,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import RpcClient
 
 
 async def main(process: Process) -> None:

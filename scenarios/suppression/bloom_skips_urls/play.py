@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 from scenarios.suppression.bloom_skips_urls.pages import PRELOADED_PAGES, page_url
 
 NEW_PAGES = 2_000

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, serve
 from scenarios.suppression.bloom_skips_urls import pages
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 ORDERS = 50
 BATCH_SIZE = 5

@@ -8,8 +8,8 @@ Process args: `orders` (each with an `id` and the order's payload fields).
 
 from __future__ import annotations
 
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import RpcClient
 
 
 async def main(process: Process) -> None:

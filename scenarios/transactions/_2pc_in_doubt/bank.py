@@ -23,10 +23,10 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase, Entry, Outcome, Prepared
+from scenarios.kit.rpc import OK, serve
+from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Entry, Outcome, Prepared
 
 CONFLICT = 409  # a no vote, or a conflict with an earlier outcome
 BUSY = 423  # the account is locked

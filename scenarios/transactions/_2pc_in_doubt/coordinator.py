@@ -27,9 +27,9 @@ import asyncio
 from typing import Any
 
 from cluster.backends.etcd.interface import Kv
-from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient, serve
 from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisionLog, ReplicatedDecisionLog
 from scenarios.transactions._2pc_in_doubt.leadership import Leadership, LeaseLeadership, SoleLeadership
 from scenarios.transactions._2pc_in_doubt.transfer_saga import LocalSagaLog, ReplicatedSagaLog, TransferSaga

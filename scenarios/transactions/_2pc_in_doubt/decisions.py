@@ -21,8 +21,8 @@ import msgspec
 
 from cluster.backends.etcd.interface import Compare, Kv, Put, Refused
 from cluster.core.errors import OutcomeUnknown
-from scenarios.lines import LineFile
-from scenarios.transactions._2pc_in_doubt.bankbook import Outcome
+from scenarios.record_writer import LineFile
+from scenarios.transactions._2pc_in_doubt.bank_database import Outcome
 
 _RETRY_S = 0.05
 

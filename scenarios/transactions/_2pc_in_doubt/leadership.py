@@ -22,7 +22,7 @@ from typing import Protocol
 
 from cluster.backends.etcd.interface import Compare, Kv, Put, Refused
 from cluster.core.errors import OutcomeUnknown
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 
 
 class Leadership(Protocol):

@@ -19,8 +19,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, Response, RpcClient
 from scenarios.transactions._2pc_in_doubt.bank import bank_of
 from scenarios.transactions._2pc_in_doubt.coordinator import NOT_LEADER
 

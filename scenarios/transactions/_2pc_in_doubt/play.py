@@ -14,7 +14,7 @@ import random
 from collections.abc import Iterator
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 ACCOUNTS = 10
 ROUNDS = 46  # ten transfers each: five between the banks and five within one bank

@@ -23,9 +23,9 @@ from typing import Any, Protocol
 import msgspec
 
 from cluster.backends.etcd.interface import Kv, Refused
-from scenarios.kit.calls import OK, OutcomeUnknown, RpcClient
 from scenarios.kit.process import Process
-from scenarios.lines import LineFile
+from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient
+from scenarios.record_writer import LineFile
 
 _RETRY_S = 0.05
 Parts = dict[str, dict[str, Any]]  # bank -> account and cents (negative for the debit)

@@ -18,9 +18,9 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.process import Process
-from scenarios.transactions._2pc_in_doubt.bankbook import Outcome
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, RpcClient
+from scenarios.transactions._2pc_in_doubt.bank_database import Outcome
 from scenarios.transactions._2pc_in_doubt.decisions import DecisionLog
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.model import MetamorphicCase
+from scenarios.metamorphic import MetamorphicCase
 
 ORDERS = 20
 GOODS_CENTS = 50_00

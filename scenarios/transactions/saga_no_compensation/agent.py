@@ -14,9 +14,9 @@ from __future__ import annotations
 
 import asyncio
 
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.process import Process
-from scenarios.transactions.saga_no_compensation.journey import REQUESTED, open_journey_bus
+from scenarios.kit.rpc import RpcClient
+from scenarios.transactions.saga_no_compensation.messaging import REQUESTED, open_journey_bus
 
 
 async def main(process: Process) -> None:

@@ -12,10 +12,10 @@ from __future__ import annotations
 from typing import Any
 
 from scenarios.kit.bus import Bus
-from scenarios.kit.calls import OK, Handler, RpcClient, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.transactions.saga_no_compensation import journey
+from scenarios.kit.rpc import OK, Handler, RpcClient, serve
+from scenarios.transactions.saga_no_compensation import messaging
 from scenarios.transactions.saga_no_compensation.bookings import Bookings
 
 
@@ -25,10 +25,10 @@ async def main(process: Process) -> None:
     flight = Flight(process, bookings, ledger, RpcClient(process.socket_path("payd")))
     methods: dict[str, Handler] = {"book": flight.book, "cancel": flight.cancel, "status": flight.status}
     await serve(process.socket_path(process.name), methods, process.tasks)
-    async with journey.open_journey_bus(process) as bus:
-        if journey.is_choreography(process):
-            await journey.listen(
-                process, bus, journey.REQUESTED, lambda booking: flight.on_booking_requested(bus, booking)
+    async with messaging.open_journey_bus(process) as bus:
+        if messaging.is_choreography(process):
+            await messaging.listen(
+                process, bus, messaging.REQUESTED, lambda booking: flight.on_booking_requested(bus, booking)
             )
         await process.serve_forever()
 
@@ -44,12 +44,12 @@ class Flight:
 
     async def on_booking_requested(self, bus: Bus, booking: dict[str, Any]) -> None:
         await self.book(booking)
-        await bus.publish(journey.FLIGHT_BOOKED, booking)
+        await bus.publish(messaging.FLIGHT_BOOKED, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Charge the customer and issue a ticket."""
-        await journey.call_payd(self._process, self._payd, "charge", booking)
-        entry, _ = self._bookings.book(booking["id"], once=journey.has_idempotent_steps(self._process))
+        await messaging.call_payd(self._process, self._payd, "charge", booking)
+        entry, _ = self._bookings.book(booking["id"], once=messaging.has_idempotent_steps(self._process))
         await entry.append_to(self._ledger)
         return OK, {}
 

@@ -14,10 +14,10 @@ from __future__ import annotations
 from typing import Any
 
 from scenarios.kit.bus import Bus
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.transactions.saga_no_compensation import journey
+from scenarios.kit.rpc import OK, serve
+from scenarios.transactions.saga_no_compensation import messaging
 from scenarios.transactions.saga_no_compensation.bookings import Bookings
 
 
@@ -26,10 +26,10 @@ async def main(process: Process) -> None:
     ledger = await bookings.ledger(process)
     hotel = Hotel(process, bookings, ledger)
     await serve(process.socket_path(process.name), {"book": hotel.book, "status": hotel.status}, process.tasks)
-    async with journey.open_journey_bus(process) as bus:
-        if journey.is_choreography(process):
-            await journey.listen(
-                process, bus, journey.FLIGHT_BOOKED, lambda booking: hotel.on_flight_booked(bus, booking)
+    async with messaging.open_journey_bus(process) as bus:
+        if messaging.is_choreography(process):
+            await messaging.listen(
+                process, bus, messaging.FLIGHT_BOOKED, lambda booking: hotel.on_flight_booked(bus, booking)
             )
         await process.serve_forever()
 
@@ -44,14 +44,14 @@ class Hotel:
 
     async def on_flight_booked(self, bus: Bus, booking: dict[str, Any]) -> None:
         status, _ = await self.book(booking)
-        if status == journey.FULL:
-            await bus.publish(journey.ROOM_REFUSED, booking)
+        if status == messaging.FULL:
+            await bus.publish(messaging.ROOM_REFUSED, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Assign a room. Respond with 409 if the hotel is full."""
-        entry, has_room = self._bookings.book(booking["id"], once=journey.has_idempotent_steps(self._process))
+        entry, has_room = self._bookings.book(booking["id"], once=messaging.has_idempotent_steps(self._process))
         await entry.append_to(self._ledger)
-        return (OK if has_room else journey.FULL), {}
+        return (OK if has_room else messaging.FULL), {}
 
     async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         return OK, {"taken": self._bookings.booked_count(), "refused": self._bookings.rejected_count()}

@@ -17,10 +17,10 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OutcomeUnknown, RequestNotSent, RpcClient
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
-from scenarios.transactions.saga_no_compensation import journey
+from scenarios.kit.rpc import OutcomeUnknown, RequestNotSent, RpcClient
+from scenarios.transactions.saga_no_compensation import messaging
 from scenarios.transactions.saga_no_compensation.saga import (
     Plan,
     Saga,
@@ -37,15 +37,15 @@ _RPC_BY_ACTION = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo
 
 
 async def main(process: Process) -> None:
-    async with journey.open_journey_bus(process) as bus:
-        if journey.is_choreography(process):
-            await journey.listen(
-                process, bus, journey.ROOM_REFUSED, lambda booking: _hit_rejection_failpoint(process, booking["id"])
+    async with messaging.open_journey_bus(process) as bus:
+        if messaging.is_choreography(process):
+            await messaging.listen(
+                process, bus, messaging.ROOM_REFUSED, lambda booking: _hit_rejection_failpoint(process, booking["id"])
             )
         log = SagaLog(await open_kv(process, "kv"), process.key_prefix)
         orchestrator = Orchestrator(process, log)
         await orchestrator.resume_unfinished()
-        await journey.listen(process, bus, journey.REQUESTED, orchestrator.begin)
+        await messaging.listen(process, bus, messaging.REQUESTED, orchestrator.begin)
 
 
 async def _hit_rejection_failpoint(process: Process, booking: str) -> None:
@@ -102,7 +102,7 @@ class Orchestrator:
             )
         response = await self._services[service].call_until_answered(method, **saga.args)
         plan = self._plan(saga)  # read after the call, since compensation may have been enabled meanwhile
-        return reject_step(plan, saga) if response.status == journey.FULL else confirm_action(plan, saga)
+        return reject_step(plan, saga) if response.status == messaging.FULL else confirm_action(plan, saga)
 
     async def _compensate(self, saga: Saga, service: str, method: str) -> bool:
         """Request a compensation and return whether it was confirmed."""

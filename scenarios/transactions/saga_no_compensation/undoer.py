@@ -12,17 +12,17 @@ from __future__ import annotations
 
 from typing import Any
 
-from scenarios.kit.calls import OK, RpcClient, serve
 from scenarios.kit.process import Process
-from scenarios.transactions.saga_no_compensation import journey
+from scenarios.kit.rpc import OK, RpcClient, serve
+from scenarios.transactions.saga_no_compensation import messaging
 
 
 async def main(process: Process) -> None:
     compensator = Compensator(process, RpcClient(process.socket_path("payd")), RpcClient(process.socket_path("flight")))
     await serve(process.socket_path(process.name), {"undo": compensator.undo}, process.tasks)
-    async with journey.open_journey_bus(process) as bus:
-        if journey.is_choreography(process):
-            await journey.listen(process, bus, journey.ROOM_REFUSED, compensator.on_room_refused)
+    async with messaging.open_journey_bus(process) as bus:
+        if messaging.is_choreography(process):
+            await messaging.listen(process, bus, messaging.ROOM_REFUSED, compensator.on_room_refused)
         await process.serve_forever()
 
 
@@ -42,7 +42,7 @@ class Compensator:
 
     async def undo(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Refund the payment and cancel the ticket, with a failpoint between the two."""
-        await journey.call_payd(self._process, self._payd, "refund", booking)
+        await messaging.call_payd(self._process, self._payd, "refund", booking)
         await self._process.failpoint("comp.refunded_not_cancelled", booking=booking["id"])
         await self._flight.call_until_answered("cancel", **booking)
         return OK, {}

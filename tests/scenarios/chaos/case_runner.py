@@ -25,8 +25,8 @@ from cluster.net.framing import FrameSplitter
 from cluster.processes import launch
 from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, RecordLines, RunUpdate
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tests.cluster.supervisor.labs import SOON_S, ProcessWatcher, children_of

@@ -9,7 +9,7 @@ from typing import Any, cast
 import msgspec
 
 from scenarios.convergence.gossip_storm import client, node, rollout
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 from tests.scenarios.convergence.members import FIXED
 from tests.scenarios.fake_process import FakeProcess, Over
 

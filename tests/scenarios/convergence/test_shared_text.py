@@ -14,9 +14,9 @@ import pytest
 from scenarios.convergence.ot_divergence import docserver, editor
 from scenarios.convergence.ot_divergence.operation_log import Submission
 from scenarios.convergence.ot_divergence.play import workload
-from scenarios.kit.calls import RpcClient
 from scenarios.kit.history import History
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import RpcClient
 from tests.scenarios.fake_process import FakeProcess, Over
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import judged, run_dir

@@ -16,8 +16,8 @@ from scenarios.convergence.pn_counter_oversell import shop, warehouse
 from scenarios.convergence.pn_counter_oversell.raft_inventory import RaftInventory
 from scenarios.convergence.pn_counter_oversell.redis_inventory import RedisInventory
 from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
-from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient
 from scenarios.records import Records
 from tests.scenarios.fake_process import FakeProcess, Over
 from tests.scenarios.memory_kv import MemoryKv

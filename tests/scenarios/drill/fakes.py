@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from itertools import count
 from pathlib import Path
 
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
@@ -16,6 +15,7 @@ from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import BatchResult
 from scenarios.drill.session import DrillSession
+from scenarios.spec.model import IncidentSpec
 
 
 class FakeDriver(IncidentDriver):

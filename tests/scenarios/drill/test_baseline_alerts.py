@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_specs
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.incident_driver import baseline_omissions
 from scenarios.records import Records
+from scenarios.spec.model import IncidentSpec
 from scenarios.verdict.metrics import replay_alerts
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns

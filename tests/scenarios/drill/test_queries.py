@@ -9,13 +9,13 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.completion import USAGES
 from scenarios.drill.observations import BatchObservation, Change
 from scenarios.drill.observer import observe_run
 from scenarios.drill.plan import plan_incident_drill
 from scenarios.drill.queries import run_query
+from scenarios.spec.model import IncidentSpec
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import run_dir
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import IncidentSpec
-from scenarios.card.view import KIND_FIELD_BY_FOLDER
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import DrillAction, visible_processes
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import HINT_COST, ActionRecord, BatchResult, DrillLog, Score, describe_batch, score_drill
 from scenarios.records.outcome import AlertFired
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.view import KIND_FIELD_BY_FOLDER
 
 DRILL = load_incident("stale-lock-holder").spec.drill  # target times: 20 s to acknowledge, 40 s to recover
 BEAT_S = 20.0

@@ -11,7 +11,7 @@ import pytest
 from cluster.backends.redis.client import RedisClient
 from scenarios.election.lock_leak_crash.holds import Holds
 from scenarios.election.lock_leak_crash.reaper import Reaper
-from scenarios.kit.calls import OK, RpcClient, serve
+from scenarios.kit.rpc import OK, RpcClient, serve
 
 pytestmark = pytest.mark.processes
 

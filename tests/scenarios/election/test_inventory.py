@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from scenarios.election.lock_leak_crash.inventory import ALREADY_SOLD, Inventory
-from scenarios.kit.calls import OK
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.rpc import OK
 from scenarios.records import Records
 
 

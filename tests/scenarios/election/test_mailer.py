@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from scenarios.election.split_brain_scheduler.mailer import Mailer
-from scenarios.kit.calls import OK, STALE
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.rpc import OK, STALE
 from scenarios.records import Records
 
 

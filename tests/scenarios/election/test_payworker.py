@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any, cast
 
 from scenarios.election.stale_lock_holder.payworker import Worker
-from scenarios.kit.calls import OK, Response, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, Response, RpcClient
 from tests.scenarios.fake_process import FakeProcess
 
 ORDERS = [{"id": f"order-{number}", "cents": 1} for number in range(3)]

@@ -12,8 +12,8 @@ import pytest
 
 from cluster.backends.redis.client import RedisClient
 from scenarios.election.split_brain_scheduler.promoter import Promoter
-from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, serve
 from tests.cluster.backends.redis.pairs import Pair
 
 pytestmark = pytest.mark.processes

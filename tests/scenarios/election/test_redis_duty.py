@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.election.split_brain_scheduler.redis_duty import NoPrimary, RedisLeaderStore
+from scenarios.election.split_brain_scheduler.redis_leader_store import NoPrimary, RedisLeaderStore
 from tests.cluster.backends.redis.pairs import Pair
 
 pytestmark = pytest.mark.processes

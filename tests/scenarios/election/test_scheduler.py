@@ -13,11 +13,11 @@ import pytest
 from cluster.core.errors import OutcomeUnknown
 from scenarios.election.split_brain_scheduler.mailer import Mailer
 from scenarios.election.split_brain_scheduler.scheduler import Scheduler
-from scenarios.kit.calls import Response, RpcClient
 from scenarios.kit.history import History
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.lines import now_ns
+from scenarios.kit.rpc import Response, RpcClient
+from scenarios.record_writer import now_ns
 from scenarios.records import Records
 
 # All jobs are already due and the last slot has ended, so no test sleeps.

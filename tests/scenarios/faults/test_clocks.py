@@ -8,10 +8,10 @@ import pytest
 
 from cluster.commands.model import Skew
 from cluster.core.errors import UsageError
-from scenarios.card.faults import Fault
 from scenarios.faults.clocks import ClockFaults
 from scenarios.faults.log import FaultLog, FaultStep
-from scenarios.lines import LineFile
+from scenarios.record_writer import LineFile
+from scenarios.spec.faults import Fault
 
 
 def test_skew_takes_effect_when_confirmed_and_overlapping_skews_add_up(tmp_path: Path) -> None:

@@ -11,12 +11,12 @@ import pytest
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import UsageError
-from scenarios.card.faults import Fault
 from scenarios.faults.manual import VERBS, ManualFaults
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
-from scenarios.lines import LineFile
+from scenarios.record_writer import LineFile
 from scenarios.records import Records
+from scenarios.spec.faults import Fault
 
 RUN = incident_dialect(("w1", "w2"), {"fencing": ("off", "on")}, (), ("w1", "w2"))
 

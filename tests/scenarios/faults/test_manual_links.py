@@ -10,13 +10,13 @@ import pytest
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import UsageError
-from scenarios.card.faults import Fault
-from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.links import LinkFaults
 from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep
 from scenarios.faults.manual_links import ManualLinkFaults
-from scenarios.lines import LineFile
+from scenarios.record_writer import LineFile
 from scenarios.records import Records
+from scenarios.spec.faults import Fault
+from scenarios.spec.links import LinkRule, Pair
 
 RUN = incident_dialect(("w1", "w2", "payd", "redis"), {})
 

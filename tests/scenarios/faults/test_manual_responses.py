@@ -9,14 +9,14 @@ from pathlib import Path
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
 from cluster.faults.plan import LinkFault
-from scenarios.card.faults import Fault
-from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
-from scenarios.kit.calls import Request
 from scenarios.kit.proxy_responses import ResponseFaults
-from scenarios.lines import LineFile
+from scenarios.kit.rpc import Request
+from scenarios.record_writer import LineFile
 from scenarios.records import Records
+from scenarios.spec.faults import Fault
+from scenarios.spec.links import LinkRule, Pair
 
 LINK = ("checkout", "payd")
 RUN = incident_dialect(LINK, {})

@@ -5,10 +5,10 @@ from __future__ import annotations
 import signal
 from pathlib import Path
 
-from scenarios.card.faults import Fault
 from scenarios.faults.log import FaultStep
 from scenarios.faults.timeline import Timeline
 from scenarios.process_messages import Arm
+from scenarios.spec.faults import Fault
 from tests.scenarios.faults.test_timeline import KILLS, Kernel, phases, timeline_of
 
 Asked = list[tuple[list[str], str]]  # the proposed faults, and the process stopped at its failpoint

@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.card.faults import Fault
-from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.log import comparable_log
 from scenarios.faults.timeline import Actuators, Timeline
-from scenarios.lines import LineFile
 from scenarios.process_messages import Arm
+from scenarios.record_writer import LineFile
 from scenarios.records import Records
+from scenarios.spec.faults import Fault
+from scenarios.spec.links import LinkRule, Pair
 
 AT_LINE = Fault(on="failpoint:pay.before@w1", do="pause", target="w1", ms="ttl_ms * 2", nth=3, hold=True)
 ON_HEARING = Fault(on="trace:lock.acquired@w2", do="pause", target="w1", ms="ttl_ms", nth=2)

@@ -12,10 +12,10 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from cluster.faults.plan import LinkFault
-from scenarios.card.links import LinkRule, ResponseFault
 from scenarios.kit.process import Process
 from scenarios.kit.proxy import Proxy
 from scenarios.process_messages import ProcessMessage, ResponseIntercepted, RulesApplied, SetLinkRules
+from scenarios.spec.links import LinkRule, ResponseFault
 
 HEALTHY = LinkRule(LinkFault("a", "b"))
 CUT = LinkRule(LinkFault("a", "b", cut=True))

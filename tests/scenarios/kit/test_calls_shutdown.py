@@ -3,7 +3,7 @@
 import asyncio
 import socket
 
-from scenarios.kit.calls import REQUEST_CODEC, Request, _ServerConnection
+from scenarios.kit.rpc import REQUEST_CODEC, Request, _ServerConnection
 
 
 async def test_call_during_shutdown_closes_the_connection():

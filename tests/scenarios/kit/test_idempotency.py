@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.kit.calls import CONFLICT, MISMATCH, OK, STALE
 from scenarios.kit.idempotency import (
     SCHEMA,
     IdempotencyGuard,
@@ -24,6 +23,7 @@ from scenarios.kit.idempotency import (
     fingerprint,
 )
 from scenarios.kit.redis_idempotency import RedisStore
+from scenarios.kit.rpc import CONFLICT, MISMATCH, OK, STALE
 
 RENT, UTILITIES = {"cents": 90_000, "recipient": "landlord"}, {"cents": 6_000, "recipient": "city"}
 DAY_MS = 86_400_000.0

@@ -10,9 +10,9 @@ from typing import Any, cast
 
 import pytest
 
-from scenarios.kit.calls import MISMATCH, OK, STALE
 from scenarios.kit.payd import Payd, open_payd
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import MISMATCH, OK, STALE
 from scenarios.records import Records
 from tests.scenarios.fake_process import FakeProcess, Over, SimulatedCrash
 

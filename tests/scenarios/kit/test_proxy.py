@@ -18,9 +18,9 @@ from cluster.backends.redis import embedded
 from cluster.backends.redis.client import RedisClient
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
-from scenarios.card.links import LinkRule
-from scenarios.kit.calls import OK, OutcomeUnknown, RpcClient, serve
 from scenarios.kit.proxy import CONNECTIONS_MAX, _UnidentifiedConnection
+from scenarios.kit.rpc import OK, OutcomeUnknown, RpcClient, serve
+from scenarios.spec.links import LinkRule
 from tests.scenarios.kit.proxied import CUT, HEALTHY, RunningProxy, between, response_fault_rule, running
 
 

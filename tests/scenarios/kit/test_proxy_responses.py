@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import ProtocolError
-from scenarios.card.links import ResponseFault
-from scenarios.kit.calls import IN_FLIGHT_MAX, Request, Response
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
+from scenarios.kit.rpc import IN_FLIGHT_MAX, Request, Response
+from scenarios.spec.links import ResponseFault
 
 DROPS = ResponseFault(0, "payment", ("p-1", "p-2"), hits=1)
 HOLDS = ResponseFault(1, "payment", ("p-1",), hits=2, method="charge", hold_ms=5.0)

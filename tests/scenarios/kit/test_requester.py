@@ -6,9 +6,9 @@ import asyncio
 from pathlib import Path
 from typing import Any, cast
 
-from scenarios.kit.calls import CONFLICT, MISMATCH, OK, RpcClient, serve
 from scenarios.kit.process import Process
 from scenarios.kit.requester import Requester
+from scenarios.kit.rpc import CONFLICT, MISMATCH, OK, RpcClient, serve
 from scenarios.records import Records
 from tests.scenarios.fake_process import FakeProcess, Over
 

@@ -7,10 +7,6 @@ import pytest
 
 from cluster.backends.probe import ProbeRequest, ProbeResult
 from cluster.core.errors import EnvironmentFailed, UsageError
-from scenarios.card.aliases import standard_value
-from scenarios.card.backends import Backend
-from scenarios.card.faults import Fault
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_incident
 from scenarios.run.external_servers import (
     check_external_servers,
@@ -18,6 +14,10 @@ from scenarios.run.external_servers import (
     probe_external_servers,
     why_unusable,
 )
+from scenarios.spec.aliases import standard_value
+from scenarios.spec.backends import Backend
+from scenarios.spec.faults import Fault
+from scenarios.spec.model import IncidentSpec
 
 URLS = {"kv": ("etcd://127.0.0.1:2379",)}
 STALE = load_incident("stale-lock-holder").spec

@@ -8,8 +8,8 @@ import pytest
 
 from scenarios.verdict.verdicts import verify
 from scenarios.watch.client import RunSession
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import AS_PLANNED, FREEZE, GO, NO_FAULT, RESUME
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.manual_runs import outcome_of, run_with_answer

@@ -13,8 +13,8 @@ from cluster.clock.lab_clock import LabClockWriter
 from cluster.processes.exits import describe_exit
 from cluster.processes.owner import ShutdownResult
 from cluster.processes.zygote import Continued, Report, Stopped
-from scenarios.lines import LineFile
 from scenarios.process_messages import FailpointFired
+from scenarios.record_writer import LineFile
 from scenarios.run import processes
 from scenarios.run.processes import Processes
 

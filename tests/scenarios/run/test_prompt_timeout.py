@@ -12,9 +12,9 @@ import pytest
 
 from cluster.clock import lab_clock
 from cluster.workload import run_clock
-from scenarios.card.faults import Fault
 from scenarios.run import freeze
 from scenarios.run.freeze import FreezeOptions, RunFreezer
+from scenarios.spec.faults import Fault
 from tests.scenarios.faults.test_timeline import Kernel, timeline_of
 
 

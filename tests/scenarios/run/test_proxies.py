@@ -10,10 +10,10 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.faults.plan import LinkFault
-from scenarios.card.links import Link, LinkRule
 from scenarios.process_messages import RunnerMessage, SetLinkRules
 from scenarios.records import RunParams
 from scenarios.run.proxies import Proxies, prepare_proxies
+from scenarios.spec.links import Link, LinkRule
 
 PARAMS = RunParams("slug", "broken", {"far_ms": "40"}, seed=1, scale=2.0)
 GROUPS = {"redis": ("redis",), "kv": ("kv1", "kv2"), "mqtt": ("mqtt",)}

@@ -13,12 +13,12 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.card.backends import needed_backends
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_incident, load_specs
 from scenarios.records import Records
 from scenarios.run.external_servers import check_external_servers
 from scenarios.run.runner import run
+from scenarios.spec.backends import needed_backends
+from scenarios.spec.model import IncidentSpec
 from scenarios.watch.request import RunOptions
 from tests.cluster.backends.etcd.guarded import ENCODED, PASSWORD, USER, guard_server
 from tests.cluster.backends.etcd.real import DEFAULT_TIMERS, ETCD, etcd_running

@@ -13,10 +13,10 @@ from cluster.backends.etcd.embedded import RaftGroup
 from cluster.backends.group import KINDS, Group, load_backend_kind
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
-from scenarios.card.backends import Backend
-from scenarios.card.links import LinkRule
 from scenarios.records import RunParams
 from scenarios.run.servers import PeerLinkInjector, Servers, check_packages, check_urls, prepare_servers
+from scenarios.spec.backends import Backend
+from scenarios.spec.links import LinkRule
 from tests.cluster.backends.etcd.real import ETCD
 
 PARAMS = RunParams("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)

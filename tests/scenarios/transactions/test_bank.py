@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from scenarios.kit.calls import OK
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.rpc import OK
 from scenarios.records import Records
 from scenarios.transactions._2pc_in_doubt.bank import BUSY, CONFLICT, Bank
-from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase, Prepared
+from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Prepared
 
 ACCOUNTS = {"A1": 100, "A2": 100}
 SHORT_WAIT_S = 0.01

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase, Prepared
+from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Prepared
 
 ACCOUNTS = {"A1": 100, "A2": 100}
 

@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from cluster.core.errors import OutcomeUnknown
-from scenarios.kit.calls import Response
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.rpc import Response
 from scenarios.transactions._2pc_in_doubt.bank import Bank
-from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase
+from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase
 
 PARTS = {"banka": {"account": "A1", "cents": -30}, "bankb": {"account": "B1", "cents": 30}}
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from scenarios.card.alerts import Alert, alert_errors
 from scenarios.records import Records
+from scenarios.spec.alerts import Alert, alert_errors
 from scenarios.verdict.metrics import EVALUATION_INTERVAL_NS, NS_PER_S, AlertEvaluator, SourceRecord, find_fired_alerts
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import run_dir

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import load_incident
-from scenarios.lines import LineFile, on_lost_record
+from scenarios.record_writer import LineFile, on_lost_record
 from scenarios.records.outcome import Outcome
 from scenarios.run import runner
 from scenarios.verdict.report import compare_pair, format_pair, format_run
@@ -192,7 +192,7 @@ def test_unwritable_verdict_is_still_returned_with_a_warning(tmp_path: Path) -> 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
 def test_lost_record_is_reported_even_if_the_error_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
     heard: list[str] = []
-    monkeypatch.setattr("scenarios.lines._lost_record_callbacks", [])
+    monkeypatch.setattr("scenarios.record_writer._lost_record_callbacks", [])
     on_lost_record(heard.append)
     file = LineFile(Path("/dev/full"))
     with pytest.raises(EnvironmentFailed, match=r"^cannot write /dev/full: No space left on device$") as failed:

@@ -9,7 +9,7 @@ import asyncio
 import sys
 
 from scenarios.watch.client import RunSession
-from scenarios.watch.fold import apply_updates
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 

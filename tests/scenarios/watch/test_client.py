@@ -19,8 +19,8 @@ from scenarios.records import Records
 from scenarios.verdict.verdicts import last_runs, verify
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import GO, Clock
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView, describe_window_position
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of

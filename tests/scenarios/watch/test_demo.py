@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.demo import Caption, DemoSpec, HeadlineNumber
 from scenarios.catalog import load_incident
+from scenarios.spec.demo import Caption, DemoSpec, HeadlineNumber
 from scenarios.watch.demo import current_caption, headline_number
 from scenarios.watch.run_view import ObservedFault, RunView
 from tests.scenarios.watch.test_differences import BROKEN, CANONICAL

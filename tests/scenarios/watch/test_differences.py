@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.view import Column, ColumnStage, View
 from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, Violations
+from scenarios.spec.view import Column, ColumnStage, View
 from scenarios.watch.differences import Change, Row, Texts, Value, bad_in_both_runs, compare_runs, format_cell
 from scenarios.watch.messages import RunDescription
 from scenarios.watch.run_view import Cell, RunView

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.playback import Playback
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.tui.golden.recorded_runs import load_recorded_runs
 

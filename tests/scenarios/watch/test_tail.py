@@ -8,7 +8,7 @@ from tempfile import TemporaryDirectory
 from hypothesis import given
 from hypothesis import strategies as st
 
-from scenarios.lines import LINE_BYTES_MAX, encode
+from scenarios.record_writer import LINE_BYTES_MAX, encode
 from scenarios.watch.messages import LINES_MAX
 from scenarios.watch.tail import CHUNK_BYTES, Tail
 

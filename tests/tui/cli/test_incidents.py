@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load_incident
-from scenarios.seed_rows import load_report_rows
+from scenarios.original_reports import load_report_rows
 from scenarios.verdict.verdicts import compute_verdict, write_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run

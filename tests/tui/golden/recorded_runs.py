@@ -17,8 +17,8 @@ from msgspec.structs import replace
 from scenarios.catalog import find_entry, list_entries
 from scenarios.verdict.verdicts import last_runs
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.runs import build_catalog_entry, build_incident_details
 from tui.modes.incidents.view import SIDES, IncidentView, with_differences

@@ -78,8 +78,8 @@ class PairPlayback:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load_incident
         from scenarios.watch.description import load_updates
-        from scenarios.watch.fold import apply_updates
         from scenarios.watch.playback import Playback
+        from scenarios.watch.reducer import apply_updates
 
         spec = load_incident(slug).spec
         playbacks = {
@@ -109,7 +109,7 @@ class PairPlayback:
         """Replay one run once its side is started, or all at once if `time_scale` is 0."""
         if time_scale:
             await self._started[side].wait()
-        from scenarios.watch.fold import apply_updates
+        from scenarios.watch.reducer import apply_updates
 
         elapsed_s = 0.0
         last_s = time.monotonic()

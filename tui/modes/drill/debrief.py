@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import (
     build_timeline,
@@ -30,6 +29,7 @@ from scenarios.drill.scoring import (
     DrillLog,
     format_violations,
 )
+from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import BatchState, Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
 
 # The letter for each action in the debrief timeline, which is also its key on the console.

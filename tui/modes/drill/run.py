@@ -16,7 +16,6 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
-from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import Verb, parse_action
 from scenarios.drill.attach import serve_drill
 from scenarios.drill.checkpoints import checkpointing
@@ -30,6 +29,7 @@ from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
 from scenarios.drill.session import DrillSession
 from scenarios.run.runner import choose_seed
+from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import batch_state, build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
 from tui.modes.incidents.time_scale import measure_uncapped_scale

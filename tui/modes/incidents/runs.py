@@ -20,20 +20,20 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
-from scenarios.card.model import IncidentSpec, condition_holds, parse_setting, resolve_settings
-from scenarios.card.questions import build_questions
 from scenarios.catalog import CatalogEntry as Entry
 from scenarios.catalog import errors_of_unlisted, find_entry, list_entries, scan_specs
 from scenarios.drill.effects import load_minimal_fix
+from scenarios.original_reports import load_report_rows
 from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import variant_name
-from scenarios.seed_rows import load_report_rows
+from scenarios.spec.model import IncidentSpec, condition_holds, parse_setting, resolve_settings
+from scenarios.spec.questions import build_questions
 from scenarios.verdict.report import report_row_sections, spec_sections
 from scenarios.verdict.verdicts import estimate_duration_s, find_counterpart, last_good_pair, last_runs, raw_line
 from scenarios.watch.client import RunSession
 from scenarios.watch.description import load_updates
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFinished, RunUpdate
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.time_scale import measure_scale, overload_warning, retry_scale, scale_notice

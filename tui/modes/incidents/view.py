@@ -15,9 +15,9 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.card.demo import DemoSpec
-from scenarios.card.questions import Questions
 from scenarios.records.outcome import Outcome, variant_name
+from scenarios.spec.demo import DemoSpec
+from scenarios.spec.questions import Questions
 from scenarios.watch.differences import Differences, bad_in_both_runs, compare_runs
 from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from scenarios.watch.run_view import RunView

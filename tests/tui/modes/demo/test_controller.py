@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.telemetry.view import EMPTY
-from scenarios.card.questions import letter_of
+from scenarios.spec.questions import letter_of
 from tests.tui.builders import MODES, build_context, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.row_text import joined_text

@@ -14,7 +14,7 @@ from pathlib import PurePath
 
 import msgspec
 
-from scenarios.card.demo import HeadlineNumber
+from scenarios.spec.demo import HeadlineNumber
 from scenarios.watch.demo import headline_number
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView

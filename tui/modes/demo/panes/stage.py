@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from itertools import chain, zip_longest
 
-from scenarios.card.questions import Answer, letter_of
+from scenarios.spec.questions import Answer, letter_of
 from tui.modes.demo.panes.agenda import agenda_rows
 from tui.modes.demo.panes.impact import IMPACT_LINES, side_lines
 from tui.modes.demo.panes.lanes import lanes

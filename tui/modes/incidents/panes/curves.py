@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import accumulate, groupby
 
-from scenarios.card.view import Curve, evaluate_test
+from scenarios.spec.view import Curve, evaluate_test
 from scenarios.watch.run_view import Cell, RunView
 from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII

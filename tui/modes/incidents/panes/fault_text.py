@@ -11,8 +11,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-from scenarios.card.faults import LINK_FAULTS, RESPONSE_FAULTS
 from scenarios.records.outcome import fault_name
+from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS
 from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, window_position
 from tui.modes.incidents.panes.run_status import effective_target
 from tui.widgets.drawing.spans import listed

@@ -11,7 +11,7 @@ import re
 
 from msgspec.structs import replace
 
-from scenarios.card.faults import LINK_FAULTS
+from scenarios.spec.faults import LINK_FAULTS
 from scenarios.watch.run_view import ObservedFault, PendingFault, RunView
 from tui.modes.incidents.panes.fault_text import (
     PAST_TENSE,

@@ -11,9 +11,9 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from scenarios.card.faults import RESPONSE_FAULTS
-from scenarios.card.view import rule_display_name
 from scenarios.records.outcome import Outcome, fault_name, variant_name
+from scenarios.spec.faults import RESPONSE_FAULTS
+from scenarios.spec.view import rule_display_name
 from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, is_window_open
 from tui.modes.incidents.panes import manual_prompt

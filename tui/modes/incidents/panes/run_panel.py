@@ -13,7 +13,7 @@ Invariants:
 
 from __future__ import annotations
 
-from scenarios.card.view import Column
+from scenarios.spec.view import Column
 from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import cells, curves, ring, strips, texts, tiles

@@ -15,7 +15,7 @@ from itertools import groupby
 
 import msgspec
 
-from scenarios.card.view import Column, Strip, evaluate_test
+from scenarios.spec.view import Column, Strip, evaluate_test
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes.values import glyph_and_style

@@ -9,7 +9,7 @@ In every function, `name` is the name of a table row and `i` is the index of a c
 
 from __future__ import annotations
 
-from scenarios.card.view import Column, parse_show
+from scenarios.spec.view import Column, parse_show
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.widgets.drawing.spans import bar

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain
 
-from scenarios.card.view import View, rule_display_name
 from scenarios.records.outcome import Outcome
+from scenarios.spec.view import View, rule_display_name
 from tui.modes.incidents.panes.run_status import NAMES, run_state_text
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView

@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import find_entry, load_incident, load_specs
+from scenarios.spec.model import IncidentSpec
 from scenarios.watch.run_view import ObservedFault
 from tests.tui.builders import MODES, ui_state
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs

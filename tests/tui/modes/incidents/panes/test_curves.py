@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.view import Column, Curve, View
-from scenarios.watch.fold import apply_updates
+from scenarios.spec.view import Column, Curve, View
 from scenarios.watch.messages import Clock, RecordLines
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import RunView
 from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes import broken, fixed

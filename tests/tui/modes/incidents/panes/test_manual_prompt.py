@@ -7,8 +7,8 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import IncidentSpec
 from scenarios.catalog import find_entry, load_specs
+from scenarios.spec.model import IncidentSpec
 from scenarios.watch.run_view import ObservedFault, PendingFault
 from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import with_late_setting

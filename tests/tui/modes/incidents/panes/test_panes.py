@@ -9,12 +9,12 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from scenarios.card.view import Column, View
 from scenarios.catalog import load_incident
 from scenarios.records import RunParams
+from scenarios.spec.view import Column, View
 from scenarios.watch.description import describe_run
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, RecordLines
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import Cell, ObservedFault, RunView
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.view import Column, View
 from scenarios.records.outcome import Evidence
+from scenarios.spec.view import Column, View
 from scenarios.watch.run_view import Cell, RunView
 from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes import run_panel

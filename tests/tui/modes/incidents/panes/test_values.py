@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.card.view import Column, View
+from scenarios.spec.view import Column, View
 from scenarios.watch.run_view import Cell, RunView
 from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes.values import counter_glyph_and_style, glyph_and_style, is_fault_handled

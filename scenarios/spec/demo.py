@@ -35,10 +35,10 @@ from typing import Literal, get_args
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.card.aliases import standard_value
-from scenarios.card.faults import FaultType
-from scenarios.card.parts import SpecTable
-from scenarios.card.view import COMPARISON, View, source_errors
+from scenarios.spec.aliases import standard_value
+from scenarios.spec.faults import FaultType
+from scenarios.spec.parts import SpecTable
+from scenarios.spec.view import COMPARISON, View, source_errors
 
 ANSWERS_MAX = 5
 SCALE_MAX = 16

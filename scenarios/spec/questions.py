@@ -13,10 +13,10 @@ from zlib import crc32
 
 import msgspec
 
-from scenarios.card.diagnoses import split_reason
+from scenarios.spec.diagnoses import split_reason
 
 if TYPE_CHECKING:  # the dashboard imports this module before its first frame, and must not load the spec parser
-    from scenarios.card.model import IncidentSpec
+    from scenarios.spec.model import IncidentSpec
 
 HARMFUL_MAX = 2
 

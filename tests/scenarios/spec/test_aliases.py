@@ -7,10 +7,10 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
-from scenarios.card.aliases import standard_value
-from scenarios.card.faults import FaultType
-from scenarios.card.model import parse_spec
 from scenarios.records.outcome import fault_name
+from scenarios.spec.aliases import standard_value
+from scenarios.spec.faults import FaultType
+from scenarios.spec.model import parse_spec
 
 SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(
     encoding="utf-8"

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from scenarios.kit.calls import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
+from scenarios.kit.rpc import OK, OutcomeUnknown, RequestNotSent, RpcClient, serve
 
 
 class Over(Exception):

@@ -74,6 +74,6 @@ async def open_leader_store(process: Process, lock: str, *, replicated: bool) ->
     if lock == "raft":
         return KvLeaderStore(await open_kv(process, "kv", timeout_ms=TIMEOUT_MS), process.key_prefix)
     # Imported lazily: the Redis client takes about 250 ms to load.
-    from scenarios.election.split_brain_scheduler.redis_duty import RedisLeaderStore
+    from scenarios.election.split_brain_scheduler.redis_leader_store import RedisLeaderStore
 
     return RedisLeaderStore(process.backends["redis"], process.key_prefix, LOCK_NAME, replicated=replicated)

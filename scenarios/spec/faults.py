@@ -15,8 +15,8 @@ from typing import Literal, get_args
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.card.aliases import standard_value
-from scenarios.card.links import (
+from scenarios.spec.aliases import standard_value
+from scenarios.spec.links import (
     Link,
     crossing_pairs,
     faultable_pairs,
@@ -24,7 +24,7 @@ from scenarios.card.links import (
     parse_one_way_link,
     plan_proxies,
 )
-from scenarios.card.parts import DurationSpec, SpecTable, duration_errors, find_trigger, unknown_setting_error
+from scenarios.spec.parts import DurationSpec, SpecTable, duration_errors, find_trigger, unknown_setting_error
 
 FaultType = Literal[
     # Process faults.

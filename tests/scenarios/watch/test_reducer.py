@@ -10,12 +10,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from scenarios.card.view import Column, Window
 from scenarios.catalog import load_incident
 from scenarios.records import RunParams
+from scenarios.spec.view import Column, Window
 from scenarios.watch.description import describe_run, load_updates
-from scenarios.watch.fold import apply_updates
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunUpdate
+from scenarios.watch.reducer import apply_updates
 from scenarios.watch.run_view import (
     ROWS_MAX,
     TIMELINE_SLOT_NS,

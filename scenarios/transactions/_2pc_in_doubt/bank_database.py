@@ -17,7 +17,7 @@ from typing import Any, Literal
 import msgspec
 
 from scenarios.kit.database import open_db, transaction
-from scenarios.lines import now_ns
+from scenarios.record_writer import now_ns
 
 TABLE_LOCK = "*"  # the lock name for table-level locking
 Outcome = Literal["commit", "abort"]

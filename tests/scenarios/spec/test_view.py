@@ -8,9 +8,9 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
-from scenarios.card.model import IncidentSpec, parse_spec
-from scenarios.card.view import Column, evaluate_test, field, meets_conditions, parse_show, parse_source
 from scenarios.catalog import load_specs
+from scenarios.spec.model import IncidentSpec, parse_spec
+from scenarios.spec.view import Column, evaluate_test, field, meets_conditions, parse_show, parse_source
 
 ROOT = Path(scenarios.__file__).parent
 TEXT = (ROOT / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")

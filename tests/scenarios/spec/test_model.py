@@ -10,11 +10,11 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
-from scenarios.card.backends import needed_backends
-from scenarios.card.model import parse_spec, resolve_settings, spec_for_settings, with_live_setting, without_faults
-from scenarios.card.parts import duration_ms
-from scenarios.card.processes import ProcessSpec, resolve_arguments
 from scenarios.catalog import load_incident
+from scenarios.spec.backends import needed_backends
+from scenarios.spec.model import parse_spec, resolve_settings, spec_for_settings, with_live_setting, without_faults
+from scenarios.spec.parts import duration_ms
+from scenarios.spec.processes import ProcessSpec, resolve_arguments
 from scenarios.verdict.matrix import name_of_run, plan_runs
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"

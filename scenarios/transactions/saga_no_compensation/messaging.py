@@ -14,8 +14,8 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from scenarios.kit.bus import Bus, open_bus
-from scenarios.kit.calls import OK, RpcClient
 from scenarios.kit.process import Process
+from scenarios.kit.rpc import OK, RpcClient
 
 REQUESTED = "booking.requested"
 FLIGHT_BOOKED = "flight.booked"

@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.card.parts import SpecTable
+from scenarios.spec.parts import SpecTable
 
 
 class MatrixSpec(SpecTable, frozen=True):

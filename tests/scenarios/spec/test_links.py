@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.faults.plan import LinkFault
-from scenarios.card.links import (
+from scenarios.spec.links import (
     ActiveLinkFault,
     Link,
     LinkRule,

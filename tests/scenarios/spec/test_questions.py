@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.card.model import IncidentSpec
-from scenarios.card.questions import Answer, build_questions
 from scenarios.catalog import load_incident, load_specs
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.questions import Answer, build_questions
 
 
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)

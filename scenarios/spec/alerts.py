@@ -39,8 +39,8 @@ from collections.abc import Iterator, Mapping
 
 import msgspec
 
-from scenarios.card.parts import SpecTable
-from scenarios.card.view import COMPARISON, Source, parse_source, source_errors
+from scenarios.spec.parts import SpecTable
+from scenarios.spec.view import COMPARISON, Source, parse_source, source_errors
 
 NAME = re.compile(r"[A-Z][A-Za-z]{3,29}\Z")
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")

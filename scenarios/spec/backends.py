@@ -16,7 +16,7 @@ from cluster.backends.etcd.policy import build_policy as build_raft_policy
 from cluster.backends.ringstore.policy import build_policy as build_store_policy
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.card.parts import NAME, unknown_setting_error
+from scenarios.spec.parts import NAME, unknown_setting_error
 
 COUNT_MAX = 9
 # The kinds that have a built-in cluster implementation, each with the parser of its `policy` and `timers_ms`.

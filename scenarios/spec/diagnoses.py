@@ -20,7 +20,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from scenarios.card.parts import SpecTable
+from scenarios.spec.parts import SpecTable
 
 FALSE_ALARM_ID = "false_alarm"  # the answer that every drill adds to those of the spec
 _ID = re.compile(r"[a-z][a-z0-9_]{1,39}\Z")

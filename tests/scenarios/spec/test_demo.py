@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import parse_spec
-from scenarios.card.questions import build_questions
-from tests.scenarios.card.test_model import TEXT
+from scenarios.spec.model import parse_spec
+from scenarios.spec.questions import build_questions
+from tests.scenarios.spec.test_model import TEXT
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from scenarios.card.links import PROXY_STARTED_EVENT
-from scenarios.card.view import (
+from scenarios.spec.links import PROXY_STARTED_EVENT
+from scenarios.spec.view import (
     KIND_FIELD_BY_FOLDER,
     Column,
     ColumnStage,

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import parse_spec
-from tests.scenarios.card.test_model import TEXT
+from scenarios.spec.model import parse_spec
+from tests.scenarios.spec.test_model import TEXT
 
 
 @pytest.mark.parametrize(

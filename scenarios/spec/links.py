@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 import msgspec
 
 from cluster.faults.plan import LinkFault, compose_links
-from scenarios.card.parts import DurationSpec, SpecTable
+from scenarios.spec.parts import DurationSpec, SpecTable
 
 Pair = tuple[str, str]  # source, target
 _TARGET_NAME = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Literal
 
-from scenarios.card.model import Variant
-from scenarios.card.parts import SpecTable
+from scenarios.spec.model import Variant
+from scenarios.spec.parts import SpecTable
 
 
 class MetamorphicCase(SpecTable, frozen=True, kw_only=True):

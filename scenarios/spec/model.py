@@ -20,9 +20,9 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.plaintext import look_alike_hint
-from scenarios.card.alerts import Alert, alert_errors, expression_errors
-from scenarios.card.aliases import apply_aliases, restore_key, standard_value
-from scenarios.card.backends import (
+from scenarios.spec.alerts import Alert, alert_errors, expression_errors
+from scenarios.spec.aliases import apply_aliases, restore_key, standard_value
+from scenarios.spec.backends import (
     BUILTIN_CLUSTERS,
     Backend,
     backend_errors,
@@ -30,16 +30,16 @@ from scenarios.card.backends import (
     server_count_errors,
     server_names,
 )
-from scenarios.card.demo import DemoSpec, demo_errors
-from scenarios.card.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
-from scenarios.card.faults import Fault, SpecNames, fault_errors, split_by_target
-from scenarios.card.links import Link
-from scenarios.card.matrix import MatrixSpec, matrix_errors
-from scenarios.card.numbers import number_errors
-from scenarios.card.parts import SpecTable, duration_errors, unknown_setting_error
-from scenarios.card.positions import allowed_values, line_of
-from scenarios.card.processes import ProcessSpec, numbered_processes, proc_errors, process_count_errors
-from scenarios.card.view import View, Window, view_errors
+from scenarios.spec.demo import DemoSpec, demo_errors
+from scenarios.spec.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
+from scenarios.spec.faults import Fault, SpecNames, fault_errors, split_by_target
+from scenarios.spec.links import Link
+from scenarios.spec.matrix import MatrixSpec, matrix_errors
+from scenarios.spec.numbers import number_errors
+from scenarios.spec.parts import SpecTable, duration_errors, unknown_setting_error
+from scenarios.spec.positions import allowed_values, line_of
+from scenarios.spec.processes import ProcessSpec, numbered_processes, proc_errors, process_count_errors
+from scenarios.spec.view import View, Window, view_errors
 
 Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of the fixed variant
 Mechanism = Literal["selection", "agreement", "assignment", "suppression", "aggregation", "convergence"]
