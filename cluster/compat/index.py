@@ -6,6 +6,14 @@ Generated from `cluster.compat.table` by `python -m cluster.compat`. Do not edit
 from typing import Final
 
 MEMBERS: Final[dict[str, dict[str, str]]] = {
+    "cluster.backends.redis.client": {
+        "RedisClient.follow": "replicate_from",
+        "RedisClient.left_ms": "ttl_ms",
+        "RedisClient.primary": "is_primary",
+    },
+    "cluster.check.once": {
+        "OnceCount.strange": "unexpected",
+    },
     "cluster.core.detect.detector": {
         "FailureDetector.beliefs": "assessments",
         "FailureDetector.froze": "record_local_pause",
@@ -22,34 +30,184 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "cluster.telemetry.view": {
         "ClusterView.heard_us": "latest_event_us",
     },
+    "scenarios.catalog": {
+        "CatalogEntry.card": "spec",
+        "CatalogEntry.wrong": "error",
+        "Incident.card": "spec",
+        "Incident.play": "workload_module",
+    },
     "scenarios.election.election_storm.kvwriter": {
         "Writer.work": "run",
     },
     "scenarios.election.lock_leak_crash.holds": {
         "Holds.beat": "renew_lease",
+        "Holds.drop": "release",
         "Holds.held": "held_units",
         "Holds.lives": "has_lease",
+        "Holds.take": "acquire",
     },
-    "scenarios.kit.rpc": {
-        "Caller.insist": "call_until_answered",
+    "scenarios.kit.idempotency": {
+        "SqlStore.keep_within": "keep_in_transaction",
     },
     "scenarios.kit.ledger_outbox": {
         "Entry.tell": "append_to",
     },
+    "scenarios.kit.process": {
+        "Process.for_ever": "serve_forever",
+        "Process.go": "wait_for_start",
+        "Process.obey_keyboard": "on_typed_text",
+        "Process.obey_route": "on_link_rules",
+        "Process.ready": "report_ready",
+        "Process.say": "send_to_runner",
+        "Process.skew": "set_skew",
+        "Process.socket_of": "socket_path",
+        "Process.toggle": "setting",
+        "Process.turn": "change_setting",
+        "Process.work": "work_dir",
+    },
+    "scenarios.kit.rpc": {
+        "RpcClient.insist": "call_until_answered",
+    },
+    "scenarios.kit.store": {
+        "RingStoreClient.answering": "responsive_nodes",
+        "RingStoreClient.owner": "primary_replica",
+        "RingStoreClient.stamp": "next_timestamp",
+        "RingStoreClient.stamps": "timestamps",
+    },
+    "scenarios.metamorphic": {
+        "MetamorphicCase.min_v": "min_violations",
+    },
+    "scenarios.records.outcome": {
+        "AlertFired.says": "message",
+        "Outcome.by_hand": "manual_action_log",
+        "Outcome.toggles": "settings",
+        "Outcome.unwritten": "write_error",
+        "Outcome.why": "error",
+        "UnexpectedExit.last_words": "last_output",
+    },
+    "scenarios.records.reader": {
+        "IntentOutcomes.refused": "rejected",
+        "IntentOutcomes.told": "succeeded",
+        "OracleResult.cured": "fixed",
+        "Records.all_done": "all_clients_finished",
+        "Records.births": "start_times_ns",
+        "Records.by_hand": "manual_action_log",
+        "Records.deaths": "exit_times_ns",
+        "Records.faults": "fault_log",
+        "Records.last_words": "last_event_before_kill",
+        "Records.ledgers": "ledger_names",
+        "Records.lives": "is_alive_at",
+        "Records.said": "process_records",
+        "Records.stranded": "unacknowledged_before_exit",
+        "Records.supervisor": "supervisor_log",
+        "Records.truth": "generated_input",
+        "Records.worked_ns": "workload_span_ns",
+        "Records.writers": "processes_with_records",
+        "RunParams.toggles": "settings",
+    },
+    "scenarios.spec.view": {
+        "ColumnStage.says": "text",
+        "Source.is_of": "matches_file",
+    },
+    "scenarios.suppression.outbox_double_publish.outbox": {
+        "Outbox.mark": "mark_published",
+    },
+    "scenarios.suppression.outbox_double_publish.stockkeeper": {
+        "Stock.take": "apply_event",
+    },
     "scenarios.transactions._2pc_in_doubt.bank_database": {
         "BankDatabase.gave_up": "log_lock_timeout",
+        "BankDatabase.refuse": "vote_no",
+        "BankDatabase.taken": "was_step_applied",
     },
     "scenarios.transactions._2pc_in_doubt.leadership": {
         "LeaseLeadership.turn": "try_acquire_or_renew",
     },
+    "scenarios.transactions.saga_no_compensation.bookings": {
+        "Bookings.refused": "rejected_count",
+        "Bookings.taken": "booked_count",
+    },
+    "scenarios.transactions.saga_no_compensation.saga": {
+        "Saga.at": "completed_steps",
+    },
     "scenarios.watch.run_view": {
+        "Cell.known": "seen_values",
+        "ObservedFault.landed_ns": "started_ns",
+        "ObservedFault.who": "affected",
+        "ObservedProcess.between": "link_ends",
+        "ObservedProcess.lives": "start_count",
+        "ObservedProcess.status": "exit_status",
+        "RunView.answer": "last_response",
+        "RunView.asked": "open_requests",
+        "RunView.asks": "pending_faults",
+        "RunView.beats": "timeline_slots",
+        "RunView.before": "previous_values",
+        "RunView.behind": "unsent_bytes",
+        "RunView.closes": "window_closes_ns",
+        "RunView.counts": "record_counts",
+        "RunView.firsts": "first_record_ns",
+        "RunView.lost": "lost_reason",
+        "RunView.marks": "trace_events",
+        "RunView.opened": "description",
+        "RunView.opens": "window_opens_ns",
+        "RunView.over": "is_over",
         "RunView.ran_out": "timed_out",
+        "RunView.rows_left_out": "omitted_rows",
+        "RunView.stood_ns": "frozen_ns",
+        "RunView.struck": "bad_in_both",
+        "RunView.toggles": "settings",
+        "RunView.went_ns": "workload_start_ns",
         "RunView.worked_s": "workload_elapsed_s",
     },
 }
 
 KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
+    "scenarios.kit.bus": {
+        "open_bus": {"acks_itself": "auto_ack"},
+    },
+    "scenarios.kit.failpoint": {
+        "Failpoints.__init__": {"tell": "trace", "say": "notify_runner", "act": "raise_signal"},
+        "Failpoints.arm": {"order": "request"},
+    },
+    "scenarios.kit.idempotency": {
+        "IdempotencyGuard.__init__": {
+            "within": "store_in_transaction",
+            "locks": "locks_keys",
+            "compares": "compares_fingerprints",
+        },
+    },
+    "scenarios.kit.kv": {
+        "open_kv": {"first": "first_server", "known": "known_servers"},
+    },
+    "scenarios.kit.mqtt_bus": {
+        "MqttBus.__init__": {"acks_itself": "auto_ack"},
+    },
     "scenarios.kit.process": {
         "Process.__init__": {"line": "connection"},
+        "Process.change_setting": {"toggle": "name"},
+        "Process.send_to_runner": {"word": "message"},
+        "Process.setting": {"otherwise": "default"},
+    },
+    "scenarios.kit.redis_bus": {
+        "StreamBus.__init__": {"acks_itself": "auto_ack"},
+    },
+    "scenarios.kit.redis_idempotency": {
+        "RedisStore.__init__": {"port": "client"},
+    },
+    "scenarios.kit.redis_keys": {
+        "OwnedRedisKeys.__init__": {"port": "client"},
+    },
+    "scenarios.kit.sketch.hyperloglog": {
+        "merge_sketches": {"ask_seeds": "check_seeds"},
+    },
+    "scenarios.kit.store": {
+        "RingStoreClient.__init__": {"factor": "replication_factor"},
+        "RingStoreClient.write": {"over": "read_timestamps"},
+    },
+    "scenarios.kit.traffic": {
+        "Traffic.send_steadily": {"parts": "pipelines", "lasts_ms": "duration_ms"},
+    },
+    "scenarios.records.reader": {
+        "Records.last_event_before_kill": {"which": "kill_index"},
     },
 }

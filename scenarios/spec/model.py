@@ -324,7 +324,8 @@ def _time_errors(info: ScenarioInfo) -> Iterator[str]:
     if not 0 < info.duration_s <= 600:
         yield f"scenario.duration_s: expected more than 0 and at most 600, not {info.duration_s:g}"
     if not all(0 <= usual_s <= info.duration_s for usual_s in info.typical_durations_s):
-        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {list(info.typical_durations_s)}"
+        actual = list(info.typical_durations_s)
+        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {actual}"
     if not 0.1 <= info.exact_scale <= 100:
         yield f"scenario.exact_scale: expected 0.1 to 100, not {info.exact_scale:g}"
     if not 0 <= info.core_share <= 1:

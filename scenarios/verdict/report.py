@@ -71,7 +71,8 @@ def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> Pair:
     if not same and "ERROR" not in (broken.verdict, fixed.verdict):
         why = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
     elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
-        why = f"the broken run had {_violations(broken.violations.count)}; expected at least {spec.verdict.min_violations}"
+        expected = spec.verdict.min_violations
+        why = f"the broken run had {_violations(broken.violations.count)}; expected at least {expected}"
     return Pair(broken.slug, broken.seed, as_expected, same, broken, fixed, why)
 
 

@@ -42,7 +42,6 @@ ALLOWED = {
     ),
     "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
     "compares an enumerated value, which is a code although it looks like words": (
-        "scenarios/drill/history.py: goes on",
         "scenarios/watch/reducer.py: goes on",
     ),
     "converts units and symbols in finished text for display or speech": (

@@ -24,7 +24,7 @@ def descendants(pid: int) -> list[int]:
     return [found for child in children_of(pid) for found in (child, *descendants(child))]
 
 
-@pytest.mark.parametrize("how", ["desk", "lines", "SIGHUP ignored"])
+@pytest.mark.parametrize("how", ["console", "lines", "SIGHUP ignored"])
 def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
     state = {"XDG_STATE_HOME": str(runtime / "state")}
     places = [runtime / "lost", runtime / "next"]
@@ -33,7 +33,7 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
     with closing(Terminal(places[0], 120, 36)) as lost:
         if how == "SIGHUP ignored":  # as under nohup: only the terminal itself shows the hangup
             lost.type_line("trap '' HUP")
-        lines = ["--lines"] * (how != "desk")
+        lines = ["--lines"] * (how != "console")
         lost.start("drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", *lines, **state)
         lost.until("batch 1: clean" if lines else r"batch 2\b", *([] if lines else ["✓"]))
         with closing(ProcessWatcher(descendants(lost.shell))) as family:

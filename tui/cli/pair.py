@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
+import msgspec
 
 from cluster.core.errors import FaultlineError
 from tui.cli.incident_options import (
@@ -73,7 +74,10 @@ def command(
     if not pair.as_expected and (why := overload_warning(scale, incident.spec.scenario.core_share)):
         print_progress(f"{slug}: {why}")
     print_result(
-        {**{name: getattr(pair, name) for name in pair.__struct_fields__}, "differences": differing},
+        {
+            **dict(zip(pair.__struct_encode_fields__, msgspec.structs.astuple(pair), strict=True)),
+            "differences": differing,
+        },
         format_text,
         as_json=as_json,
     )

@@ -131,11 +131,13 @@ async def _capture_drill(runs: Path, out: Path) -> None:
     screenshot = None
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(drill.run())
-        # "strained" means that the host was too busy for the batch.
-        while not running.done() and not any(batch.state in ("harmed", "strained") for batch in drill.view.batches):
+        # "unscored" means that the host was too busy for the batch.
+        while not running.done() and not any(batch.state in ("impacted", "unscored") for batch in drill.view.batches):
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
-            screenshot = await capture_dashboard(EMPTY, shot.size, (), UiState(screen="desk", lab=False), drill=drill)
+            screenshot = await capture_dashboard(
+                EMPTY, shot.size, (), UiState(screen="console", lab=False), drill=drill
+            )
         await drill.close()
     if screenshot is None:
         raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")

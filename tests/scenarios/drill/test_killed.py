@@ -90,7 +90,7 @@ async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -
             os.kill(runner, signal.SIGKILL)
             await family.all_gone()
         await until(lambda view: len(view.completed_batches) > 1)
-        assert [batch.state for batch in drill.view.completed_batches] == ["strained", "clean"]
+        assert [batch.state for batch in drill.view.completed_batches] == ["unscored", "clean"]
         await drill.close()
 
 

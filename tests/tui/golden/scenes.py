@@ -139,7 +139,7 @@ def _headlines() -> tuple[str, ...]:
 async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
     """Render a scene at a terminal size."""
     if scene.drill:
-        ui = ui_state(screen="desk", lab=False)
+        ui = ui_state(screen="console", lab=False)
         return await capture_dashboard(EMPTY, size, scene.keys, ui, drill=FakeDrill(MOMENTS[scene.drill]))
     if scene.debug:
         run = new_debug_run()

@@ -17,7 +17,7 @@ from tui.modes.incidents.copy_text import text_of_incident_row
 from tui.modes.lab.copy_text import format_selected_row
 from tui.state import UiState
 
-RUN = ui_state(screen="run", slug="stale-lock-holder", toggle="fencing")
+RUN = ui_state(screen="run", slug="stale-lock-holder", setting="fencing")
 
 
 def test_copied_event_includes_its_time_and_all_reporting_nodes() -> None:

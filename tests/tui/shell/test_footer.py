@@ -63,7 +63,7 @@ def test_debugger_shows_only_keys_that_apply_to_the_run(debugged: str, keys: str
 
 def test_setting_key_is_shown_only_if_a_setting_can_change() -> None:
     assert "t Setting" in text(key_rows(MODES, UiState(screen="run"), 200)[0])
-    assert "t Setting" not in text(key_rows(MODES, ui_state(screen="run", cold=True), 200)[0])
+    assert "t Setting" not in text(key_rows(MODES, ui_state(screen="run", settings_locked=True), 200)[0])
 
 
 @pytest.mark.parametrize(
@@ -78,7 +78,9 @@ def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     name, value = turn.split(" → ")
     shown = re.split(
         "  +",
-        text(key_rows(MODES, ui_state(screen="run", toggle=name, turn=(turn, f"→ {value}", name)), 80)[0]).strip(),
+        text(
+            key_rows(MODES, ui_state(screen="run", setting=name, setting_key_labels=(turn, f"→ {value}", name)), 80)[0]
+        ).strip(),
     )
     assert said in shown
     assert {"m Manual", "? Help", "q Quit"} <= set(shown)
@@ -89,7 +91,7 @@ def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     [
         (UiState(screen="incidents"), "enter Open|b Broken|c Fixed|v Both|m Manual|tab Pane|? Help|q Quit"),
         (UiState(screen="run"), "b Broken|c Fixed|v Both|m Manual|←→ Side|t Setting|z Zoom|? Help|q Quit"),
-        (ui_state(screen="run", going=True), "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit"),
+        (ui_state(screen="run", busy=True), "s Stop|t Setting|g Pause|x Crash|r Restart|h Resume|: Cmd|? Help|q Quit"),
     ],
     ids=["list", "over", "going"],
 )
@@ -225,7 +227,7 @@ def test_truncated_list_ends_with_a_whole_word() -> None:
     [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")],
 )
 def test_last_action_of_a_run_is_never_truncated(last: str, short: str) -> None:
-    ui = ui_state(screen="run", process="refund-worker", toggle="idempotency", last=StatusText(last, short))
+    ui = ui_state(screen="run", process="refund-worker", setting="idempotency", last=StatusText(last, short))
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
     assert [row.partition("last ")[2] for row in told] == [short, last]
 
@@ -234,7 +236,7 @@ def test_status_omits_a_long_setting_so_that_the_last_action_fits() -> None:
     ui = ui_state(
         screen="run",
         process="auditor-1",
-        toggle="inconsistency_metric",
+        setting="inconsistency_metric",
         last=StatusText("as it happened (broken)", "as it happened"),
     )
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]

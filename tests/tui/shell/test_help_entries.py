@@ -38,7 +38,7 @@ def test_entries_of_a_topic_are_adjacent(query: str) -> None:
         (UiState(screen="incidents"), "incidents", "crash"),
         (UiState(screen="run"), "incidents", "cut"),
         (UiState(screen="demo"), "stage", "cut"),
-        (UiState(screen="desk"), "drill", "cut"),
+        (UiState(screen="console"), "drill", "cut"),
         (UiState(observer=True), "screens", "crash"),
         (ui_state(DebuggerState(source="living"), screen="time"), "debugger", "compare-futures"),
         (ui_state(DebuggerState(source="recorded"), screen="time"), "debugger", "go-on"),

@@ -27,7 +27,7 @@ RUN = ui_state(screen="run", slug="stale-lock-holder")
         (running_context(healthy(), ui_state()), "faultline: leader n3"),
         (running_context(replace(healthy(), frozen=True), ui_state()), "faultline: frozen"),
         (running_context(healthy(), ui_state(presenting=True)), "faultline"),
-        (running_context(healthy(), ui_state(screen="desk"), DrillMode(FakeDrill(NO_DRILL))), "faultline drill"),
+        (running_context(healthy(), ui_state(screen="console"), DrillMode(FakeDrill(NO_DRILL))), "faultline drill"),
         (running_context(healthy(), ui_state(), incidents=GOING), "faultline: 02 running"),
         (running_context(healthy(), ui_state(), incidents=ASKS), "faultline: 02 waiting for input"),
         (running_context(healthy(), RUN, incidents=incidents_at()), "faultline: 02 FAIL 10, PASS"),

@@ -6,7 +6,7 @@ from typing import Literal
 
 from tui.state import ModeState
 
-CONSOLE_SCREEN = "desk"  # the on-call console, as `UiState.screen` names it
+CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it
 
 Dialog = Literal["diagnose", "mitigate", "hint", "resolve"]
 

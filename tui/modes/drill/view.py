@@ -26,8 +26,8 @@ class BatchState(StrEnum):
 
     RUNNING = "running"
     CLEAN = "clean"
-    IMPACTED = "harmed"
-    UNSCORED = "strained"  # it has no valid result, usually because the host was overloaded
+    IMPACTED = "impacted"
+    UNSCORED = "unscored"  # it has no valid result, usually because the host was overloaded
 
 
 class Batch(msgspec.Struct, frozen=True):

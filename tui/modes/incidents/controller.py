@@ -218,7 +218,7 @@ class IncidentController(Controller):
                 self._move_selection("slug", tuple(entry.slug for entry in view.catalog), by)
                 self._load_selected_incident()
         elif self._dashboard.pane() == "toggles":
-            self._move_selection("toggle", tuple(setting.name for setting in view.settings), by)
+            self._move_selection("setting", tuple(setting.name for setting in view.settings), by)
         elif self._dashboard.pane() == "incident_verdict":
             outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
@@ -252,7 +252,7 @@ class IncidentController(Controller):
         if switched:
             # Selections and the last action belong to the previous incident, even where names match.
             self._store.act(SelectionChanged("process", ""))
-            self._store.act(SelectionChanged("toggle", ""))
+            self._store.act(SelectionChanged("setting", ""))
             self._store.note(last=StatusText())
         self._dashboard.begin(self.runs.load_stored_runs(self._state.slug), "look")
 

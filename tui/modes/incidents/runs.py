@@ -20,7 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
-from scenarios.catalog import CatalogEntry as Entry
+from scenarios.catalog import CatalogEntry as ListedIncident
 from scenarios.catalog import errors_of_unlisted, find_entry, list_entries, scan_specs
 from scenarios.drill.effects import load_minimal_fix
 from scenarios.original_reports import load_report_rows
@@ -93,7 +93,7 @@ class IncidentRuns:
             return self.view
         return self._other_views[slug] if slug in self._other_views else self._initial_view(find_entry(slug))
 
-    def _initial_view(self, incident: Entry) -> IncidentView:
+    def _initial_view(self, incident: ListedIncident) -> IncidentView:
         """Build the initial view of an incident."""
         return IncidentView(
             incident=build_incident_details(incident),
@@ -122,7 +122,7 @@ class IncidentRuns:
                 replace(
                     self.view,
                     catalog=tuple(
-                        build_catalog_entry(Entry(row, None), self._runs_dir, spec_loaded=False)
+                        build_catalog_entry(ListedIncident(row, None), self._runs_dir, spec_loaded=False)
                         for row in load_report_rows()
                     ),
                 )
@@ -197,7 +197,11 @@ class IncidentRuns:
         self._loaded_slug = slug
         session_run_dirs = self.view.session_run_dirs - {str(run_dir) for run_dir in run_dirs}
         self._update_view(
-            slug, runs={side: run for _, side, run in finished}, overrides={}, manual_sides=(), ours=session_run_dirs
+            slug,
+            runs={side: run for _, side, run in finished},
+            overrides={},
+            manual_sides=(),
+            session_run_dirs=session_run_dirs,
         )
 
     async def open(self, run_dir: Path) -> None:
@@ -309,7 +313,7 @@ class IncidentRuns:
                         tasks.create_task(self._run_side(side, RunRequest(slug, side_options, str(self._runs_dir))))
             await self._warn_if_overloaded(slug, spec, scale)
         finally:
-            self._update_view(slug, going=(), queued_sides=())
+            self._update_view(slug, running_sides=(), queued_sides=())
             self._idle.set()
 
     def _reset_tried_settings(self, slug: str) -> None:
@@ -352,7 +356,7 @@ class IncidentRuns:
         self._update_view(
             request.slug,
             queued_sides=tuple(other for other in view.queued_sides if other != side),
-            going=(*view.running_sides, side),
+            running_sides=(*view.running_sides, side),
         )
         run = RunView()
         self.latest_runs[request.slug, side] = run
@@ -374,7 +378,8 @@ class IncidentRuns:
         finally:
             await self._close_session(side)
             self._update_view(
-                request.slug, going=tuple(other for other in self._view_of(request.slug).running_sides if other != side)
+                request.slug,
+                running_sides=tuple(other for other in self._view_of(request.slug).running_sides if other != side),
             )
 
     def _store_run(self, slug: str, side: str, run: RunView) -> None:
@@ -383,7 +388,7 @@ class IncidentRuns:
         session_run_dirs = (
             view.session_run_dirs if run.description is None else view.session_run_dirs | {run.description.run_dir}
         )
-        self._update_view(slug, runs={**view.runs, side: run}, ours=session_run_dirs)
+        self._update_view(slug, runs={**view.runs, side: run}, session_run_dirs=session_run_dirs)
 
     async def _close_session(self, side: str) -> None:
         session = self._sessions.get(side)
@@ -483,7 +488,7 @@ def _finished_run(run_dir: Path) -> tuple[IncidentDetails, str, RunView]:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
 
 
-def build_catalog_entry(incident: Entry, runs_dir: Path, *, spec_loaded: bool = True) -> CatalogEntry:
+def build_catalog_entry(incident: ListedIncident, runs_dir: Path, *, spec_loaded: bool = True) -> CatalogEntry:
     """Build a catalog entry. Until its spec is loaded, an incident is assumed to be implemented."""
     row = incident.row
     last = last_runs(runs_dir, incident.row.slug) if incident.spec is not None else {}
@@ -500,7 +505,7 @@ def build_catalog_entry(incident: Entry, runs_dir: Path, *, spec_loaded: bool = 
     )
 
 
-def build_incident_details(incident: Entry) -> IncidentDetails:
+def build_incident_details(incident: ListedIncident) -> IncidentDetails:
     """Extract what the screens need from an incident, which may have only a report and no spec."""
     row = incident.row
     spec = incident.spec

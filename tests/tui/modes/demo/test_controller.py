@@ -80,7 +80,7 @@ class Stage:
 
     # ---- runs
 
-    def turn_to(self, slug: str) -> None:
+    def select(self, slug: str) -> None:
         self.asked.append(slug)
 
     async def run(self, slug: str, sides: tuple[str, ...], *, hold_workload: bool = False) -> None:
@@ -97,7 +97,7 @@ class Stage:
     def view(self) -> IncidentView:
         return self.store.get(IncidentView)
 
-    def know(self, view: IncidentView) -> None:
+    def publish(self, view: IncidentView) -> None:
         self.store.publish(view)
 
     async def stop(self) -> None:

@@ -23,7 +23,7 @@ class Front:
         self.told: list[IncidentView] = []
         self._bell = asyncio.Event()
 
-    def know(self, view: IncidentView) -> None:
+    def publish(self, view: IncidentView) -> None:
         self.view = view
         self.told.append(view)
         self._bell.set()

@@ -42,13 +42,13 @@ class FakeRuns:
     def __init__(self) -> None:
         self.asked: list[tuple[object, ...]] = []
 
-    async def load(self) -> None:
+    async def load_catalog(self) -> None:
         self.asked.append(("load",))
 
     def publish_preliminary_catalog(self) -> None:
         """Do nothing: the view is already loaded."""
 
-    def turn_to(self, slug: str) -> None:
+    def select(self, slug: str) -> None:
         self.asked.append(("turn to", slug))
 
     async def load_stored_runs(self, slug: str) -> None:
@@ -367,14 +367,14 @@ def test_opening_a_finished_run_selects_its_side() -> None:
 
 
 def test_selections_stay_valid() -> None:
-    assert Bench(process="n1", toggle="nothing").ui.of(IncidentState).process == "w1"
+    assert Bench(process="n1", setting="nothing").ui.of(IncidentState).process == "w1"
     gone = Bench(replace(incidents_at(), runs={}))
     assert gone.press("down", "x").incident_runs.asked == []
     assert gone.said  # no running process to crash
 
 
 def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None:
-    bench = Bench(toggle="fencing", process="w1")
+    bench = Bench(setting="fencing", process="w1")
     view = bench.store.get(IncidentView)
     assert view.incident is not None
     bench.incident_keys.publish(replace(view, incident=replace(view.incident, settings=()), runs={}, running_sides=()))

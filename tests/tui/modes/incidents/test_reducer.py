@@ -27,7 +27,7 @@ def test_finished_run_moves_from_an_unchanged_setting_to_the_fix() -> None:
     over, card = incidents_at(), incidents_at().incident
     assert card is not None
     alike = next(toggle for toggle in card.settings if toggle.broken == toggle.fixed)
-    going = ui_state(screen="run", slug=card.slug, toggle=alike.name, going=True)
+    going = ui_state(screen="run", slug=card.slug, setting=alike.name, busy=True)
     assert reconcile_selection(going, over).of(IncidentState).setting == "fencing"
     lock = replace(over, incident=replace(card, minimal_fix=("lock=raft",)))
     assert reconcile_selection(going, lock).of(IncidentState).setting == "lock"
@@ -43,7 +43,7 @@ def test_partial_fix_selects_the_missing_setting() -> None:
     assert card is not None
     both = replace(card, minimal_fix=("lock=raft", "fencing=on"))
     tried = replace(over.runs["broken"], settings={**over.runs["broken"].settings, "lock": "raft"})
-    going = ui_state(screen="run", slug=card.slug, toggle="lock", going=True)
+    going = ui_state(screen="run", slug=card.slug, setting="lock", busy=True)
     assert (
         reconcile_selection(going, replace(over, incident=both, runs={"broken": tried}))
         .of(IncidentState)

@@ -24,12 +24,12 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
         replace(view, runs={side: replace(run, phase="ending") for side, run in view.runs.items()})
     )
     assert judged.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
-    cold = Bench(toggle="ttl_ms")
+    cold = Bench(setting="ttl_ms")
     assert (cold.ui.of(IncidentState).setting, cold.ui.of(IncidentState).setting_key_labels[0]) == (
         "fencing",
         "fencing → on",
     )  # starting a run selects a live setting
-    cold.store.act(SelectionChanged("toggle", "ttl_ms"))
+    cold.store.act(SelectionChanged("setting", "ttl_ms"))
     assert (cold.ui.of(IncidentState).setting_key_labels, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms cannot change during a run: change it after the run ends"]
 
@@ -55,12 +55,12 @@ def test_fixed_value_follows_a_tried_value() -> None:
     view = replace(view, incident=replace(card, settings=toggles), runs={**view.runs, "broken": ran})
     for now, then in (("maybe", "on"), ("on", "off"), ("off", "maybe")):
         assert (
-            Bench(replace(view, overrides={"broken": {"fencing": now}}), toggle="fencing")
+            Bench(replace(view, overrides={"broken": {"fencing": now}}), setting="fencing")
             .ui.of(IncidentState)
             .setting_key_labels[0]
             == f"fencing → {then}"
         )
-    tried = Bench(replace(view, overrides={"broken": {"fencing": "maybe"}}), toggle="fencing")
+    tried = Bench(replace(view, overrides={"broken": {"fencing": "maybe"}}), setting="fencing")
     assert tried.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
 
 

@@ -310,17 +310,17 @@ def test_status_row_shows_whether_the_next_run_is_ready() -> None:
     waiting = replace(view.runs["canonical"], phase="waiting", workload_start_ns=0, outcome=None)
     for step, runs, more, said in (
         ("remedies", {"canonical": waiting}, {}, "ready"),
-        ("remedies", {}, {"going": ("broken",), "queued_sides": ("canonical",)}, "after the broken run"),
+        ("remedies", {}, {"running_sides": ("broken",), "queued_sides": ("canonical",)}, "after the broken run"),
         (
             "remedies",
             {},
-            {"going": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
+            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
             "in about 9 s",
         ),
         (
             "remedies",
             {"broken": view.runs["broken"]},
-            {"going": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
+            {"running_sides": ("broken",), "queued_sides": ("canonical",), "expected_s": {"broken": 9.0}},
             "in a moment",
         ),
         ("remedies", {}, {"queued_sides": ("canonical",)}, "starting"),

@@ -406,7 +406,7 @@ def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str
         said
         in sentence(
             replace(view, incident=replace(card, minimal_fix=cure), runs={"broken": run}),
-            with_fields(UIS["run"], toggle="lock"),
+            with_fields(UIS["run"], setting="lock"),
         )[0]
     )
 

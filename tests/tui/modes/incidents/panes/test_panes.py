@@ -93,13 +93,13 @@ DEFAULT_SIZES = ((80, 24), (20, 3), (80, 0))
 OTHER_SIZES = tuple(size for size in SIZES if size not in DEFAULT_SIZES)
 UIS = {
     "list": ui_state(screen="incidents", slug="stale-lock-holder"),
-    "run": ui_state(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
+    "run": ui_state(screen="run", slug="stale-lock-holder", process="w1", setting="fencing"),
     "ascii": ui_state(screen="run", ascii=True, side="canonical", violation_index=3),
     "lost": ui_state(
         screen="run",
         slug="no-such",
         process="nobody",
-        toggle="none",
+        setting="none",
         violation_index=10_000,
         scroll=10_000,
         side="canonical",

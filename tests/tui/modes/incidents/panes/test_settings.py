@@ -32,6 +32,6 @@ def test_values_and_next_run_label_are_not_truncated(found: CatalogEntry) -> Non
 def test_description_is_complete_on_a_small_terminal(found: CatalogEntry) -> None:
     view = IncidentView(incident=build_incident_details(found))
     for toggle in view.settings:
-        told = lines(rows(view, ui_state(screen="run", toggle=toggle.name), 78, 6))
+        told = lines(rows(view, ui_state(screen="run", setting=toggle.name), 78, 6))
         assert " ".join(toggle.help.split()) in " ".join(" ".join(told).split())
         assert any(line.startswith(f"▸ {toggle.name} ") for line in told)
