@@ -110,6 +110,7 @@ class DebuggerController(Controller):
             "go-on": self._toggle_freeze,
             "debug-command": self._line.open,
             "time": self._open_tab,
+            "why-suspected": self._explain_charted_pair,
         }
         if run is not None:
             self.attach(run)
@@ -150,11 +151,32 @@ class DebuggerController(Controller):
         if not self._store.ui.lab or self._store.ui.screen == "time":
             self._lab.show_screen("time")
             return
+        self._timeline_tab().open()
+
+    def _timeline_tab(self) -> TimelineTab:
         if self._timeline is None:
             from tui.modes.debugger.timeline_tab import TimelineTab
 
             self._timeline = TimelineTab(self._context, self)
-        self._timeline.open()
+        return self._timeline
+
+    def _explain_charted_pair(self) -> None:
+        """Open the timeline, and ask about the observer and the peer that the φ chart shows."""
+        from tui.modes.lab.panes.detector.pair import selected_pair
+
+        pair = selected_pair(self._store.view, self._store.ui)
+        if pair is None:
+            self._dashboard.say("nothing to explain: a failure detector needs at least two nodes", bad=True)
+        else:
+            self._timeline_tab().open_and_ask(f"why {pair.peer} suspected by {pair.observer}")
+
+    def ask_at(self, step: int | None, line: str) -> None:
+        """Select a step (None: the newest), run a command there and focus its output."""
+        if step is None:
+            self._handlers["time-end"]()
+        else:
+            self.go(step)
+        self.ask(line, read=True)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Clear the filter on entering and leaving the timeline, where it is a search pattern."""
@@ -385,6 +407,8 @@ class DebuggerController(Controller):
         `drop` and `delay` default to the selected message.
         """
         verb, _, rest = line.partition(" ")
+        if rest and self._timeline is not None and self._timeline.is_selection_held:
+            self._handlers["time-end"]()  # a repeated question is about the present, not about the previous answer
         number = selection.message(self._view, self._store.ui)
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()

@@ -38,6 +38,15 @@ ACTIONS = (
         order=4,
     ),
     Action(
+        name="why-suspected",
+        scope="detector",
+        keys=("W", "shift+w"),
+        shown="W",
+        group="look",
+        label="Why",
+        about="Explain on the timeline why the observer does or does not suspect the peer. Starts message tracing.",
+    ),
+    Action(
         name="time-back",
         scope="debugger",
         keys=("comma", "left"),

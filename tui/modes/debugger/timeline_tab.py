@@ -7,6 +7,7 @@ appear in the timeline.
 from __future__ import annotations
 
 import asyncio
+from bisect import bisect_right
 from collections.abc import Callable, Coroutine
 from typing import Any, Protocol, runtime_checkable
 
@@ -18,13 +19,15 @@ from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_reco
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
-from tui.modes.debugger.view import DebugView
+from tui.modes.debugger.view import Branch, DebugView
 from tui.modes.lab.mode import LabMode
 from tui.shell import reducer as r
 from tui.shell.controller import Context
 
 # An observer cannot turn tracing on, and waits this long to find out whether it is on.
 OBSERVER_WAIT_S = 1.0
+# How long a question waits for the first traced steps before it is asked anyway.
+FIRST_STEPS_WAIT_S = 3.0
 LOADING = "loading messages …"
 TRACING_STARTED = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
@@ -44,6 +47,7 @@ class Debugger(Protocol):
     @property
     def has_run(self) -> bool: ...
     def attach(self, run: DebugRun | LabTimeline) -> None: ...
+    def ask_at(self, step: int | None, line: str) -> None: ...
 
 
 class TimelineTab:
@@ -56,11 +60,14 @@ class TimelineTab:
         self._lab = context.controller(LabMode)
         self._debugger = debugger
         self._trace: LabTimeline | None = None
-        self._is_opening = False
+        # The selection (row, step) that would follow the newest row if an answer or a zoomed pane did not hold it.
+        self._held_selection: tuple[int, int] | None = None
+        self._not_opening = asyncio.Event()  # clear while the tab waits to be shown
+        self._not_opening.set()
 
     def open(self) -> None:
         """Show the timeline of the lab or replay, or report why there is none."""
-        if self._is_opening:
+        if not self._not_opening.is_set():
             self._dashboard.say(LOADING)
         elif isinstance(self._session, Playback):
             self._open_replay(self._session)
@@ -68,6 +75,42 @@ class TimelineTab:
             self._open_lab(self._session)
         else:
             self._dashboard.say("no timeline: this session has no messages", bad=True)
+
+    def open_and_ask(self, question: str) -> None:
+        """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
+        self.open()
+        self._dashboard.begin(self._ask_when_shown(question), "timeline")
+
+    async def _ask_when_shown(self, question: str) -> None:
+        await self._not_opening.wait()
+        for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_S)):
+            if self._store.ui.screen != "time":
+                return  # there is no timeline, or the user has moved on
+            if self._trace is not None:
+                await self._trace.refresh()
+            branch = self._store.get(DebugView).branch
+            if len(branch.trace.nodes) >= sum(node.process == "up" for node in self._store.view.nodes.values()):
+                break
+            await asyncio.sleep(FIRST_DRAW_S)
+        self._debugger.ask_at(self._replay_step(branch), question)
+
+    def _replay_step(self, branch: Branch) -> int | None:
+        """Return the step that a replay has reached, or None for a running lab."""
+        view = self._store.view
+        if self._trace is not None or view.lab is None:
+            return None
+        changes = [*(speed.since_us for speed in view.speeds), view.now_us]
+        frozen_us = sum(
+            end_us - speed.since_us for speed, end_us in zip(view.speeds, changes[1:], strict=True) if not speed.pace
+        )
+        elapsed_us = view.now_us - view.lab.at_us - frozen_us  # trace time stops during a freeze
+        return max(1, bisect_right(range(branch.steps + 1), elapsed_us, key=branch.at_us) - 1)
+
+    @property
+    def is_selection_held(self) -> bool:
+        """Whether the selection lags behind the lab only because it was held, and not because the user moved it."""
+        state = selection.debugger_state(self._store.ui)
+        return self._held_selection == (state.row, state.step)
 
     def restart_trace(self) -> None:
         """Start a new trace after the dashboard was suspended."""
@@ -80,14 +123,14 @@ class TimelineTab:
     def _show_when_ready(self, prepare: Callable[[], Coroutine[Any, Any, bool]]) -> None:
         """Show the timeline if `prepare` succeeds, unless the user has moved on in the meantime."""
         screen = self._store.ui.screen
-        self._is_opening = True
+        self._not_opening.clear()
 
         async def show() -> None:
             try:
                 if await prepare() and self._store.ui.screen == screen and self._store.ui.prompt is None:
                     self._show()
             finally:
-                self._is_opening = False
+                self._not_opening.set()
 
         self._dashboard.begin(show(), "timeline")
 
@@ -164,7 +207,10 @@ class TimelineTab:
         if new.branch is old.branch:
             return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
-        if at_end and not (ui.zoom or new.command or new.busy or state.hit):
+        is_following = at_end or self.is_selection_held
+        is_held = bool(ui.zoom or new.command or new.busy or state.hit)
+        self._held_selection = (state.row, state.step) if is_following and is_held and not state.hit else None
+        if is_following and not is_held:
             return replace(
                 state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.branch.steps
             )

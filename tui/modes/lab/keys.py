@@ -40,7 +40,7 @@ _DETECTOR_FOOTER_GROUPS = (
     {"pause": 1, "crash": 4, "isolate": 6, "degrade": 5, "restart": 7},
     {"tune": 1, "undo": 3, "heal-all": 5, "freeze": 2},
     {"play": 1, "chapter-on": 2, "second-back": 3, "slower": 5},
-    {"next-observer": 6, "chart-span": 3},
+    {"next-observer": 6, "chart-span": 3, "why-suspected": 3},
     {"command": 8, **GENERAL_KEYS},
 )
 

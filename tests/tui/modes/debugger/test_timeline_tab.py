@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import random
 from collections.abc import Callable
 from pathlib import Path
 
@@ -10,11 +11,16 @@ import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
+from cluster.causes.detector.claims import PhiReading
+from cluster.core.policy import Policy
 from cluster.core.raft.ready import Tick
+from cluster.core.replica import Replica
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Heartbeat
+from cluster.telemetry.field_changes import read_fields
+from cluster.telemetry.gossip_trace import GossipTracer
 from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD
 from tests.cluster.telemetry.sample_events import fault
@@ -24,10 +30,12 @@ from tests.tui.running_app import dashboard, painted, text_of, toasts
 from tests.tui.sample_raft_gossip import healthy, split_brain
 from tui.app import FaultlineApp
 from tui.modes.debugger import lab_timeline, timeline_tab
+from tui.modes.debugger.controller import INCOMPLETE_TRACE
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.screen import TimeScreen
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
+from tui.modes.lab.panes.detector.pair import selected_pair
 
 NOW_US = healthy().latest_event_us
 
@@ -194,3 +202,43 @@ async def test_standalone_debugger_has_no_tabs() -> None:
         await painted(pilot)
         assert app.store.ui.screen == "time"
         assert "timeline]" not in text_of(app, "title")
+
+
+async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_pair():
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+        await pilot.press("7")
+        observer, peer = selected_pair(app.store.view, app.store.ui)
+        await pilot.press("W")
+        await until(pilot, lambda: session.hear)
+        for node in healthy().nodes:
+            replica = Replica(node, tuple(healthy().nodes), (), Policy(), random.Random(1), 1)
+            replica.handle(Tick(), NOW_US)
+            reports = GossipTracer(replica, is_new_process=False).reports(Tick(), (), NOW_US)
+            note = turn_note(NOW_US, NOW_US, RECORD, read_fields(replica), reports=reports)
+            session.hear(TraceBatch(node, encode_turn_reports([note])))
+        session.emit(Heartbeat(NOW_US + SECOND // 2, 0))
+        await until(pilot, lambda: app.store.get(DebugView).reasons)
+        answer = [reason.claim for reason in app.store.get(DebugView).reasons]
+        assert (type(answer[0]), answer[0].node, answer[0].subject) == (PhiReading, observer, peer)
+        assert session.submitted == ["messages on"]
+        await until(pilot, lambda: selection.debugger_state(app.store.ui).notice == INCOMPLETE_TRACE)
+
+
+async def test_repeated_question_is_about_the_present_unless_the_user_moved():
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+
+        async def ask_about_faults_after(number):
+            session.inject(number)
+            await until(pilot, lambda: fault_rows(app) == number)
+            previous = app.store.get(DebugView).reasons
+            await pilot.press(":", *"why", "space", *"fault", "enter")
+            await until(pilot, lambda: app.store.get(DebugView).reasons is not previous)
+            return app.store.get(DebugView).reasons[0].claim.fault
+
+        await open_timeline(app, session, pilot)
+        assert await ask_about_faults_after(1) == 1
+        assert await ask_about_faults_after(2) == 2
+        await pilot.press("escape", "up")
+        assert await ask_about_faults_after(3) == 1
