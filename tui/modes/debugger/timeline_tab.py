@@ -19,7 +19,7 @@ from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_reco
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
-from tui.modes.debugger.view import Branch, DebugView
+from tui.modes.debugger.view import DebugView
 from tui.modes.lab.mode import LabMode
 from tui.shell import reducer as r
 from tui.shell.controller import Context
@@ -88,17 +88,18 @@ class TimelineTab:
                 return  # there is no timeline, or the user has moved on
             if self._trace is not None:
                 await self._trace.refresh()
-            branch = self._store.get(DebugView).branch
-            if len(branch.trace.nodes) >= sum(node.process == "up" for node in self._store.view.nodes.values()):
+            traced_nodes = self._store.get(DebugView).branch.trace.nodes
+            if len(traced_nodes) >= sum(node.process == "up" for node in self._store.view.nodes.values()):
                 break
             await asyncio.sleep(FIRST_DRAW_S)
-        self._debugger.ask_at(self._replay_step(branch), question)
+        self._debugger.ask_at(self._replay_step(), question)
 
-    def _replay_step(self, branch: Branch) -> int | None:
+    def _replay_step(self) -> int | None:
         """Return the step that a replay has reached, or None for a running lab."""
         view = self._store.view
         if self._trace is not None or view.lab is None:
             return None
+        branch = self._store.get(DebugView).branch
         changes = [*(speed.since_us for speed in view.speeds), view.now_us]
         frozen_us = sum(
             end_us - speed.since_us for speed, end_us in zip(view.speeds, changes[1:], strict=True) if not speed.pace
