@@ -169,13 +169,6 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
         "Failpoints.__init__": {"tell": "trace", "say": "notify_runner", "act": "raise_signal"},
         "Failpoints.arm": {"order": "request"},
     },
-    "scenarios.kit.idempotency": {
-        "IdempotencyGuard.__init__": {
-            "within": "store_in_transaction",
-            "locks": "locks_keys",
-            "compares": "compares_fingerprints",
-        },
-    },
     "scenarios.kit.kv": {
         "open_kv": {"first": "first_server", "known": "known_servers"},
     },
@@ -191,12 +184,6 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     "scenarios.kit.redis_bus": {
         "StreamBus.__init__": {"acks_itself": "auto_ack"},
     },
-    "scenarios.kit.redis_idempotency": {
-        "RedisStore.__init__": {"port": "client"},
-    },
-    "scenarios.kit.redis_keys": {
-        "OwnedRedisKeys.__init__": {"port": "client"},
-    },
     "scenarios.kit.sketch.hyperloglog": {
         "merge_sketches": {"ask_seeds": "check_seeds"},
     },
@@ -206,8 +193,5 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     },
     "scenarios.kit.traffic": {
         "Traffic.send_steadily": {"parts": "pipelines", "lasts_ms": "duration_ms"},
-    },
-    "scenarios.records.reader": {
-        "Records.last_event_before_kill": {"which": "kill_index"},
     },
 }

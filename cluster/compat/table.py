@@ -514,19 +514,14 @@ CALLS: Final[dict[str, Call]] = {
         keywords={"tell": "trace", "say": "notify_runner", "act": "raise_signal"}
     ),
     "scenarios.kit.failpoint:Failpoints.arm": Call(keywords={"order": "request"}),
-    "scenarios.kit.idempotency:IdempotencyGuard": Call(
-        keywords={"within": "store_in_transaction", "locks": "locks_keys", "compares": "compares_fingerprints"}
-    ),
     "scenarios.kit.kv:open_kv": Call(keywords={"first": "first_server", "known": "known_servers"}),
     "scenarios.kit.mqtt_bus:MqttBus": Call(keywords={"acks_itself": "auto_ack"}),
-    "scenarios.kit.on_redis:OwnedRedisKeys": Call(keywords={"port": "client"}),
     "scenarios.kit.process:Process": Call(keywords={"line": "connection"}),
     "scenarios.kit.process:Process.say": Call(keywords={"word": "message"}),
     "scenarios.kit.process:Process.toggle": Call(keywords={"otherwise": "default"}),
     "scenarios.kit.process:Process.turn": Call(keywords={"toggle": "name"}),
     "scenarios.kit.redis_bus:StreamBus": Call(keywords={"acks_itself": "auto_ack"}),
     "scenarios.kit.redis_duty:RedisDuty": Call(defaults={"name": "duty"}),
-    "scenarios.kit.redis_idempotency:RedisStore": Call(keywords={"port": "client"}),
     "scenarios.kit.saga:Saga": Call(keywords={"at": "completed_steps"}),
     "scenarios.kit.sketch.hyperloglog:merge_sketches": Call(keywords={"ask_seeds": "check_seeds"}),
     "scenarios.kit.store:Store": Call(keywords={"factor": "replication_factor"}),
@@ -537,7 +532,6 @@ CALLS: Final[dict[str, Call]] = {
     "scenarios.records.reader:Asked": Call(keywords={"told": "succeeded", "refused": "rejected"}),
     "scenarios.records.reader:Judgement": Call(keywords={"cured": "fixed"}),
     "scenarios.records.reader:Params": Call(keywords={"toggles": "settings"}),
-    "scenarios.records.reader:Records.last_words": Call(keywords={"which": "kill_index"}),
     "scenarios.records.reader:asked": Call(keywords={"wanted": "intent_ids", "silences_max": "timeouts_max"}),
     "scenarios.records.reader:read_from_ns": Call(keywords={"disks": "dumps"}),
     "scenarios.records:Asked": Call(keywords={"told": "succeeded", "refused": "rejected"}),

@@ -5,7 +5,7 @@ guarantees depend on the configuration:
 
 - Storage. A result stored in the effect's own transaction exists if and only if the effect does. With any other store
   (`memory`, `separate`, `redis`), a crash between the effect and storing its result lets a retry repeat the effect.
-- Concurrency. With `locks_keys`, a request whose key is in progress gets 409 and `retry_after_ms`. Without it, both
+- Concurrency. With `locks`, a request whose key is in progress gets 409 and `retry_after_ms`. Without it, both
   requests find no result, and the later one overwrites the earlier one's (check-then-insert). With `unique` keys, the
   later insert raises `KeyAlreadyUsed` instead, which rolls back its effect if they share a transaction.
 - Key reuse. If fingerprints are compared, reusing a key for a different request gets 422. Otherwise it silently gets
@@ -125,10 +125,10 @@ class IdempotencyGuard:
     """Runs each key's effect at most once, as far as the store can guarantee that.
 
     Args:
-        store_in_transaction: Stores a result inside the effect's transaction, such as `SqlStore.keep_in_transaction`.
+        within: Stores a result inside the effect's transaction, such as `SqlStore.keep_in_transaction`.
             If None, the result is stored with `store.keep` after the effect.
-        locks_keys: Whether to reject a request while another one with the same key is in progress.
-        compares_fingerprints: Returns whether fingerprints are currently compared.
+        locks: Whether to reject a request while another one with the same key is in progress.
+        compares: Returns whether fingerprints are currently compared.
         ttl_ms: How long a stored result stays valid.
         retry_after_ms: The retry delay to send with a 409 response.
     """
@@ -137,16 +137,16 @@ class IdempotencyGuard:
         self,
         store: Store,
         *,
-        store_in_transaction: Callable[[str, StoredResult], None] | None,
-        locks_keys: bool,
-        compares_fingerprints: Callable[[], bool],
+        within: Callable[[str, StoredResult], None] | None,
+        locks: bool,
+        compares: Callable[[], bool],
         ttl_ms: float,
         retry_after_ms: float = 0.0,
     ) -> None:
         self._store = store
-        self._store_in_transaction = store_in_transaction
-        self._locks_keys = locks_keys
-        self._compares_fingerprints = compares_fingerprints
+        self._store_in_transaction = within
+        self._locks_keys = locks
+        self._compares_fingerprints = compares
         self._ttl_ns = ttl_ms * 1e6
         self._retry_after_ms = retry_after_ms
         self._keys_in_progress: set[str] = set()

@@ -68,9 +68,9 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
         store = MemoryStore() if args["store"] == "memory" else sql
     return IdempotencyGuard(
         store,
-        store_in_transaction=sql.keep_in_transaction if args["store"] == "same_txn" else None,
-        locks_keys=args.get("concurrent") == "lock",
-        compares_fingerprints=lambda: process.setting("fingerprint", "off") == "on",
+        within=sql.keep_in_transaction if args["store"] == "same_txn" else None,
+        locks=args.get("concurrent") == "lock",
+        compares=lambda: process.setting("fingerprint", "off") == "on",
         ttl_ms=ttl_ms,
         retry_after_ms=args.get("retry_after_ms", 0.0),
     )

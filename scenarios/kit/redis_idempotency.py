@@ -15,17 +15,17 @@ _encode = msgspec.json.Encoder().encode
 class RedisStore:
     """An `idempotency.Store` whose results expire after `ttl_ms`. `prefix` separates runs that share a server."""
 
-    def __init__(self, client: RedisClient, prefix: str, ttl_ms: float) -> None:
-        self._client = client
+    def __init__(self, port: RedisClient, prefix: str, ttl_ms: float) -> None:
+        self._client = port
         self._prefix = prefix
         self._ttl_ms = round(ttl_ms)
 
     @classmethod
     async def open(cls, url: str, prefix: str, ttl_ms: float) -> RedisStore:
         """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
-        client = RedisClient(url)
-        await client.ping()
-        return cls(client, prefix, ttl_ms)
+        port = RedisClient(url)
+        await port.ping()
+        return cls(port, prefix, ttl_ms)
 
     async def find(self, key: str) -> StoredResult | None:
         text = await self._client.get(f"{self._prefix}idem:{key}")

@@ -15,8 +15,8 @@ RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del'
 class OwnedRedisKeys:
     """Base class for clients of owned keys on one server. `prefix` separates runs that share the server."""
 
-    def __init__(self, client: RedisClient, prefix: str) -> None:
-        self._client = client
+    def __init__(self, port: RedisClient, prefix: str) -> None:
+        self._client = port
         self._prefix = prefix
 
     @classmethod

@@ -248,12 +248,10 @@ class Records:
             at <= at_ns for at in self.exit_times_ns(process)
         )
 
-    def last_event_before_kill(self, process: str, kill_index: int = 0) -> Line | None:
-        """Return a process's last trace event before a SIGKILL, or None. `kill_index` selects the kill, from 0."""
+    def last_event_before_kill(self, process: str, which: int = 0) -> Line | None:
+        """Return a process's last trace event before a SIGKILL, or None. `which` selects the kill, from 0."""
         deaths = self.exit_times_ns(process, killed=True)
-        events = [
-            line for line in self.trace(process) if len(deaths) > kill_index and line["mono_ns"] < deaths[kill_index]
-        ]
+        events = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
         return events[-1] if events else None
 
     def unacknowledged_before_exit(self, server: str, client: str, kind: str) -> list[Line]:

@@ -20,6 +20,7 @@ from cluster.session.recording import Recording
 from cluster.session.recording_format import MAGIC, with_checksum
 from cluster.telemetry import events as e
 from cluster.telemetry.control import EventBatch, History, HistoryLine
+from tests.cluster.telemetry.sample_events import tuned
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_playback
 from tui.cli import run
 
@@ -61,6 +62,7 @@ def events() -> tuple[e.Event, ...]:
         e.FaultBegan(at_us, 77, "pause", "pause n1", "pause n1", ("n1",), 0, "ada"),
         e.CommandDone(at_us, "ada", 1, "heal", False, "no"),
         e.LabKept(at_us),
+        tuned(at_us, fanout=2),
         e.LightChanged(at_us, "order", "violated", "so", 3),
     ]
     return tuple(found)

@@ -32,7 +32,7 @@ UI = UiState(screen="run")
 
 
 def reword_specs(monkeypatch):
-    monkeypatch.setattr(incident_views, "load_incident", lambda slug: SimpleNamespace(card=reworded_card(slug)))
+    monkeypatch.setattr(incident_views, "load_incident", lambda slug: SimpleNamespace(spec=reworded_card(slug)))
 
 
 def reword_verdict(run_dir):

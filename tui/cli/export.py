@@ -45,14 +45,26 @@ def command(file: str, kind: str) -> int:
 
 def _fields_by_name(event: Event) -> dict[str, object]:
     """Convert an event to a dict with named fields. The wire format uses positional arrays."""
-    return {"event": type(event).__name__} | {
-        name: _json_value(getattr(event, name)) for name in event.__struct_fields__
-    }
+    return {"event": type(event).__name__} | _json_fields(event)
+
+
+def _json_fields(record: msgspec.Struct) -> dict[str, object]:
+    """Return a record's fields under their stored names, which do not change when a field is renamed."""
+    values = map(_json_value, msgspec.structs.astuple(record))
+    return dict(zip(record.__struct_encode_fields__, values, strict=True))
 
 
 def _json_value(value: object) -> object:
     if isinstance(value, msgspec.Struct):
-        return {name: _json_value(getattr(value, name)) for name in value.__struct_fields__}
+        return _json_fields(value)
     if isinstance(value, tuple):
         return [_json_value(item) for item in value]
+    if isinstance(value, bytes):  # only `NodeState.heartbeats`
+        from cluster.telemetry.heartbeat_reports import decode_report
+
+        report = decode_report(value)
+        if report is None:
+            return None
+        tuning, peers = report
+        return {"tuning": _json_fields(tuning), "peers": {peer: _json_value(each) for peer, each in peers.items()}}
     return value

@@ -128,7 +128,8 @@ def test_naive_tie_break_diverges_from_the_server() -> None:
     }
 
 
-@settings(phases=[Phase.generate], database=None)
+# A fixed sequence of examples, independent of the test tier. The search stops at the first failure.
+@settings(phases=[Phase.generate], database=None, derandomize=True, max_examples=500)
 @given(data=st.data())
 def check_convergence(policy: Policy, data: st.DataObject) -> None:
     assert len({*run_random_steps(data, policy).settle().values()}) == 1

@@ -70,9 +70,9 @@ def once_of(
     keep = store.keep_in_transaction if within and isinstance(store, SqlStore) else None
     return IdempotencyGuard(
         store,
-        store_in_transaction=keep,
-        locks_keys=locks,
-        compares_fingerprints=lambda: compares,
+        within=keep,
+        locks=locks,
+        compares=lambda: compares,
         ttl_ms=ttl_ms,
         retry_after_ms=300.0,
     )

@@ -95,8 +95,8 @@ def own(side: str) -> dict[str, str]:
     [
         ({"seed": 1}, "seeds"),
         ({"scale": 3.0}, "×1 and ×3"),
-        ({"toggles": {**own("canonical"), "ttl_ms": "500"}}, "fixed run had ttl_ms=500"),
-        ({"by_hand": ("pause w1",)}, "fixed run was modified"),
+        ({"settings": {**own("canonical"), "ttl_ms": "500"}}, "fixed run had ttl_ms=500"),
+        ({"manual_action_log": ("pause w1",)}, "fixed run was modified"),
     ],
 )
 def test_incomparable_runs_are_inconclusive(other: dict[str, object], reason: str) -> None:

@@ -61,7 +61,7 @@ VIEWS = {
         OVER, runs={"broken": replace(OVER.runs["broken"], outcome=None, lost_reason="the runner is gone")}
     ),
     "vacuous": with_outcome(verdict="VACUOUS"),
-    "error": with_outcome(verdict="ERROR", why="payd ended with 1: it said nothing"),
+    "error": with_outcome(verdict="ERROR", error="payd ended with 1: it said nothing"),
     "crowded": crowded(),
     **DRAWN,
 }
@@ -366,8 +366,8 @@ TOGGLED = OVER.runs["canonical"].settings | {"ttl_ms": "500"}
         beside("canonical", earlier=True),
         beside("canonical", seed=77),
         beside("canonical", scale=2.0),
-        beside("canonical", toggles=TOGGLED),
-        beside("broken", by_hand=("kill w1",)),
+        beside("canonical", settings=TOGGLED),
+        beside("broken", manual_action_log=("kill w1",)),
     ],
 )
 def test_incomparable_runs_are_not_compared(view: IncidentView) -> None:

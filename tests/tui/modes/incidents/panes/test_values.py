@@ -29,7 +29,7 @@ def test_bad_value_on_one_side_is_red() -> None:
 
 
 def test_bad_value_on_both_sides_is_a_fault_effect() -> None:
-    struck = _with(BROKEN, 2, struck=frozenset({("event", 0), ("", 0)}))
+    struck = _with(BROKEN, 2, bad_in_both=frozenset({("event", 0), ("", 0)}))
     assert glyph_and_style(struck, "event", 0) == counter_glyph_and_style(struck, 0) == ("▒", "warn")
 
 
