@@ -23,9 +23,9 @@ class RedisStore:
     @classmethod
     async def open(cls, url: str, prefix: str, ttl_ms: float) -> RedisStore:
         """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
-        port = RedisClient(url)
-        await port.ping()
-        return cls(port, prefix, ttl_ms)
+        client = RedisClient(url)
+        await client.ping()
+        return cls(client, prefix, ttl_ms)
 
     async def find(self, key: str) -> StoredResult | None:
         text = await self._client.get(f"{self._prefix}idem:{key}")

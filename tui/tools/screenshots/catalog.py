@@ -47,6 +47,7 @@ class Shot(NamedTuple):
 
 RUNS = (
     Run("calm", 5, 5, 14, "at 1 workload 80"),
+    Run("pause", 5, 5, 11, "at 6 pause followers.1 3s"),
     Run(
         "cut",
         7,
@@ -87,6 +88,7 @@ SHOTS = (
     Shot("raft", "cut", MEDIUM, conditions.has_conflicting_entries, SECOND // 2, ("2",)),
     Shot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
     Shot("faults", "faults", MEDIUM, conditions.many_faults, SECOND, ("6",)),
+    Shot("phi", "pause", MEDIUM, conditions.fault_has_ended, SECOND, ("7",)),
     Shot("small", "cut", SMALL, conditions.stale_leader),
     Shot("large", "crowd", LARGE, conditions.split_view, 3 * SECOND // 2),
 )

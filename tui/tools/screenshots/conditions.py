@@ -82,3 +82,7 @@ def split_view(view: ClusterView) -> bool:
 def many_faults(view: ClusterView) -> bool:
     """Check for at least four active faults and two past faults."""
     return len(view.faults) >= 4 and len(view.past_faults) >= 2
+
+
+def fault_has_ended(view: ClusterView) -> bool:
+    return bool(view.past_faults)
