@@ -118,7 +118,7 @@ def find_entry(slug: str) -> CatalogEntry:
     rows_by_slug = {row.slug: row for row in load_report_rows()}
     if slug not in rows_by_slug:
         raise UsageError(
-            f"unknown incident {slug!r}{did_you_mean(slug, rows_by_slug)} (faultline incidents lists them)"
+            f"unknown incident {slug!r}{did_you_mean(slug, rows_by_slug)} (run `faultline incidents` for a list)"
         )
     return _entry(
         rows_by_slug[slug], _read_files(file for file in _spec_files() if file.parent.name == _directory_name(slug))

@@ -164,13 +164,13 @@ def _parse_seconds(text: str) -> float:
     """Parse a duration such as `30`, `30s` or `1m30s`."""
     after_us = read_duration(f"{text}s" if text[-1:].isdigit() else text)
     if after_us is None or after_us < 0:
-        raise UsageError(f"expected a time in seconds after the page, not {text!r}")
+        raise UsageError(f"invalid time {text!r}: expected a delay after the page, such as 30s or 1m30s")
     return after_us / SECOND
 
 
 def _parse_no_argument(rest: str, spec: IncidentSpec) -> str:
     if rest:
-        raise UsageError(f"unexpected argument {rest!r}: this command takes none")
+        raise UsageError(f"unexpected argument {rest!r}: this command takes no arguments")
     return ""
 
 

@@ -139,7 +139,7 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
                 return self._session.inject(rest, on_result)
             case "wait" | "go":
                 self._session.set_hold(word.lower() == "wait")
-                return "next batch on hold until you type go" if word.lower() == "wait" else "drill resumed"
+                return "next batch on hold; type 'go' to start it" if word.lower() == "wait" else "drill resumed"
         raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
 
     def end(self, text: str) -> None:

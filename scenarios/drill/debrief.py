@@ -200,17 +200,18 @@ def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
     ack_target_s = drill.target_detect_s * log.target_multiplier
     affected = [batch for batch in log.batches if batch.affected]
     if affected and all(batch.invalid for batch in affected):
-        return "no affected batch could be scored"
+        return "none of the affected batches had a valid result"
     total = format_violations(impact.violations)
     share = impact.preventable_share
     if not share and not score.parts[IMPACT_PART]:
         return f"{total}; the drill ended too early to score the impact"
-    target = f"the ack target ({ack_target_s:.0f} s)"
+    target = f"the ack target time ({ack_target_s:.0f} s)"
     if not share:
-        return f"{total}; no penalty, because those batches started before {target}" if impact.violations else total
+        no_penalty = f"{total}; no penalty, because the affected batches started before {target}"
+        return no_penalty if impact.violations else total
     batches = f"the batches that started after {target}" if log.alerts else "no alert fired, and the affected batches"
     if any(batch.violations for batch in preventable_batches(log, drill)):
-        return f"{total}; {batches} had {share:.0%} of the unmitigated impact"
+        return f"{total}; {batches} had {share:.0%} of the impact expected without mitigation"
     return f"{total}; {batches} failed to serve {share:.0%} of requests"
 
 

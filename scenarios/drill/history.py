@@ -141,12 +141,12 @@ def read(path: Path) -> SavedDrill:
 def _invalid_field(drill: SavedDrill) -> str:
     """Describe the first field that has the right type but an impossible value. Return "" if there is none."""
     if not 0 <= drill.at_s <= _AT_S_MAX:
-        return f"at_s is {drill.at_s:g}: expected seconds since 1970"
+        return f"at_s is {drill.at_s:g}: expected a Unix timestamp in seconds"
     if drill.log.plan.level not in LEVELS:
         return f"log.plan.level is {drill.log.plan.level}: expected one of {', '.join(map(str, LEVELS))}"
     if drill.log.target_multiplier <= 0:
-        return f"log.pars is {drill.log.target_multiplier:g}: expected more than 0"
-    return next((f"score.parts has no {part!r}" for part in MAX_POINTS if part not in drill.score.parts), "")
+        return f"log.pars is {drill.log.target_multiplier:g}: expected a positive number"
+    return next((f"score.parts is missing {part!r}" for part in MAX_POINTS if part not in drill.score.parts), "")
 
 
 def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:

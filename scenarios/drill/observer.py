@@ -43,9 +43,9 @@ _EVENT_NAMES = {
     "text.heard": "edit received",
     "text.too_late": "input ignored",
     "toggle.set": "setting changed",
-    "watchdog.too_late": "renewal too late",
+    "watchdog.too_late": "late lock renewal",
     "worker.gave_up": "gave up",
-    "worker.holds_all": "worker has locks",
+    "worker.holds_all": "all locks acquired",
 }
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.

@@ -88,7 +88,7 @@ def require_log(name: str, batch: BatchObservation) -> str:
     """Return `name` if that process has a log. Otherwise raise `UsageError`, listing the processes that do."""
     known = {process.name for process in batch.processes} | {file.partition("/")[2] for file in batch.files}
     if name not in known:
-        problem = f"no log for {name!r}{did_you_mean(name, known)}" if name else "log: expected a process"
+        problem = f"no log for {name!r}{did_you_mean(name, known)}" if name else "log: expected a process name"
         raise UsageError(f"{problem}; choose from {', '.join(sorted(known))}")
     return name
 

@@ -79,9 +79,9 @@ class ManualLinkFaults:
             return ""
         described = f"{fault_name(request.do).replace('_', '-')} {request.target}"
         if request.pairs.isdisjoint(self._link_faults.pairs):
-            raise UsageError(f"{described}: none of these links supports faults{self._breakable_links_hint()}")
+            raise UsageError(f"{described}: faults cannot be injected on these links{self._breakable_links_hint()}")
         if request.chance and request.pairs & self._link_faults.pairs & self._streams:
-            raise UsageError(f"{described}: loss is not supported on a TCP connection; use partition or latency")
+            raise UsageError(f"{described}: loss is not supported on a TCP connection; use 'partition' or 'latency'")
         step = self._step(request)
         self._active.append((step, request.pairs))
         self._link_faults.begin(step, request.pairs)

@@ -69,7 +69,7 @@ class Line(msgspec.Struct, frozen=True):
         try:
             return self.data[field]
         except KeyError:
-            raise RecordsDamaged(self.where, f"has no field {field!r}") from None
+            raise RecordsDamaged(self.where, f"record has no field {field!r}") from None
 
     def get(self, field: str) -> Any:
         return self.data.get(field)
@@ -184,7 +184,7 @@ class Records:
             started = {line["process"] for line in self.supervisor_log() if line["event"] == "started"}
             if started and name not in started:
                 return []
-            raise RecordsDamaged(f"ledger/{name}.jsonl", "is missing")
+            raise RecordsDamaged(f"ledger/{name}.jsonl", "file is missing")
         lines = []
         before = GENESIS_HASH
         for number, (raw, line) in enumerate(self._raw_lines(f"ledger/{name}.jsonl")):
@@ -271,7 +271,7 @@ class Records:
         try:
             return msgspec.json.decode(self._read(name), type=kind)
         except FileNotFoundError:
-            raise RecordsDamaged(name, "is missing") from None
+            raise RecordsDamaged(name, "file is missing") from None
         except UNDECODABLE as error:
             raise RecordsDamaged(name, str(error)) from None
 
@@ -281,7 +281,7 @@ class Records:
     def _raw_lines(self, name: str) -> Iterator[tuple[bytes, Line]]:
         content = self._read(name) if (self._root / name).exists() else b""
         if content and not content.endswith(b"\n"):
-            raise RecordsDamaged(name, "is truncated in the middle of a line")
+            raise RecordsDamaged(name, "file is truncated in the middle of a line")
         for number, raw in enumerate(content.splitlines(), 1):
             yield raw, Line(f"{name}:{number}", _decode_record(raw, f"{name}:{number}"))
 
@@ -293,7 +293,7 @@ class Records:
         except (RejectedFile, DocumentError) as error:
             raise RecordsDamaged(name, error.reason) from None
         if content.count(b"\n") + content.count(b"\r") > RUN_FILE_LINES_MAX:
-            raise RecordsDamaged(name, f"exceeds the limit of {RUN_FILE_LINES_MAX:,} lines")
+            raise RecordsDamaged(name, f"file exceeds the limit of {RUN_FILE_LINES_MAX:,} lines")
         return content
 
 
@@ -363,8 +363,8 @@ _decoder = msgspec.json.Decoder(dict[str, Any])
 
 def _decode_record(raw: bytes, where: str) -> dict[str, Any]:
     if len(raw) > LINE_BYTES_MAX:
-        raise RecordsDamaged(where, f"is longer than {LINE_BYTES_MAX} bytes")
+        raise RecordsDamaged(where, f"line is longer than {LINE_BYTES_MAX} bytes")
     try:
         return _decoder.decode(raw)
     except UNDECODABLE as error:
-        raise RecordsDamaged(where, f"is not a JSON object: {error}") from None
+        raise RecordsDamaged(where, f"line is not a JSON object: {error}") from None

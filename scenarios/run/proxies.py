@@ -128,7 +128,7 @@ def prepare_proxies(
     for link in wanted:
         if (backend := backend_of(link.dst, groups)) and not backend_of(link.dst, servers):
             raise UsageError(
-                f"{backend}: this incident has a link to {link.dst}, "
+                f"{backend}: this incident needs server {link.dst}, "
                 f"but the backend has only {len(urls[backend])} server(s)"
             )
     link_proxies = (

@@ -157,7 +157,7 @@ def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator
     if not COMPARISON.match(alert.when) or not re.search(r"-?[0-9.]+\Z", alert.when):
         yield f"{key}.when: expected a comparison with a number such as '> 1', not {alert.when!r}"
     if alert.against not in ("", "quiet"):
-        yield f"{key}.against: expected 'quiet' or no value, not {alert.against!r}"
+        yield f"{key}.against: invalid value {alert.against!r}; use 'quiet' to compare with the baseline, or omit it"
     if alert.lasting_s < 0:
         yield f"{key}.lasting_s: expected 0 or more, not {alert.lasting_s:g}"
     for name in _PLACEHOLDER.findall(alert.message):

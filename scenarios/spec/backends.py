@@ -105,7 +105,7 @@ def backend_errors(
         if not NAME.match(name):
             yield (
                 f"backend.{name}: invalid name {name!r}; "
-                "expected a lowercase letter and up to 11 more letters or digits"
+                "expected 1 to 12 lowercase letters or digits, starting with a letter"
             )
         for server in server_names(name, backend):
             if server in used_names:
@@ -124,13 +124,13 @@ def backend_errors(
 
 def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     if backend.replicate and (backend.kind != "redis" or backend.count < 2):
-        yield f"{key}.replicate: requires kind 'redis' and a count of 2 or more"
+        yield f"{key}.replicate: requires `kind` to be 'redis' and `count` to be 2 or more"
     if backend.restart_delays_ms and (backend.kind != "ringstore" or min(backend.restart_delays_ms) <= 0):
-        yield f"{key}.restarts_ms: requires kind 'ringstore' and delays above 0 ms"
+        yield f"{key}.restarts_ms: requires `kind` to be 'ringstore' and every delay to be positive"
     for part in ("policy", "timers_ms"):
         values = getattr(backend, part)
         if values and backend.kind not in BUILTIN_CLUSTERS:
-            yield f"{key}.{part}: requires kind {' or '.join(map(repr, BUILTIN_CLUSTERS))}"
+            yield f"{key}.{part}: requires `kind` to be {' or '.join(map(repr, BUILTIN_CLUSTERS))}"
         unknown = [
             name
             for name, value in values.items()
@@ -154,7 +154,7 @@ def _registry_errors(
 ) -> Iterator[str]:
     etcds = {name: other for name, other in earlier.items() if other.kind == "etcd"}
     if backend.registry and (backend.kind != "ringstore" or backend.registry not in etcds):
-        yield f"{key}.registry: requires kind 'ringstore', and must name an 'etcd' backend defined earlier in the spec"
+        yield f"{key}.registry: requires `kind` to be 'ringstore', and must name a previously defined etcd backend"
         return
     for settings in _covering_combinations(allowed_values):
         uses_registry = server_options(backend, settings)["policy"].get("seeds") == "registry"

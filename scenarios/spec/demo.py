@@ -121,4 +121,4 @@ def _number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
         titles = [candidate.title for candidate in candidates]
         yield f"demo.counter.{part}: {title!r} is not the title of a {part} in [view]{did_you_mean(title, titles)}"
     elif number.column and number.show == "bad" and not (found.bad or found.same_as):
-        yield f"demo.counter.column: cannot count bad rows: column {title!r} has no `bad` or `same_as` test"
+        yield f"demo.counter.column: cannot count failing rows: column {title!r} sets neither `bad` nor `same_as`"

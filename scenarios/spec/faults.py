@@ -65,7 +65,7 @@ _TYPE_FIELDS = ("ms", "hold", "where", "method", "hits", "in_turn", "delay_ms", 
 _EXPECTED_VALUES = {
     "ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "delay_ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
-    "percent": "more than 0 and at most 100",
+    "percent": "a percentage greater than 0 and at most 100",
     "skew_ms": "the clock offset in milliseconds, such as 500 or -500",
     "where": "{ FIELD = [VALUES] }",
 }
@@ -194,27 +194,27 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         yield f"{key}: expected exactly one of `on` and `at_ms`"
     elif fault.on and (trigger is None or trigger.process not in known.processes):
         yield (
-            f"{key}.on: expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS' naming a process in this spec, "
-            f"not {fault.on!r}"
+            f"{key}.on: invalid trigger {fault.on!r}; expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS', "
+            "where PROCESS is a process in this spec"
         )
     at_failpoint = trigger is not None and trigger.kind == "failpoint"
     if trigger is not None and at_failpoint and fault.do in FAILPOINT_FAULTS and trigger.process != fault.target:
         yield f"{key}.target: expected {trigger.process!r}, the process that contains the failpoint"
     if at_failpoint and fault.do not in FAILPOINT_FAULTS:
         yield (
-            f"{key}.on: {standard_value(fault.do)} cannot run at a failpoint; "
+            f"{key}.on: a failpoint cannot trigger {standard_value(fault.do)!r} faults; "
             "use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
         )
     if at_failpoint and fault.after_ms:
         yield f"{key}.after_ms: cannot be used with a failpoint trigger"
     if not at_failpoint and fault.do == "delay":
-        yield f"{key}.on: delay requires a failpoint trigger"
+        yield f"{key}.on: a 'delay' fault requires a failpoint trigger"
     if not at_failpoint and fault.hold:
         yield f"{key}.hold: requires a failpoint trigger"
     if not 0 <= fault.hold < fault.nth and fault.hold is not True:
-        yield f"{key}.hold: expected true, or a number below nth ({fault.nth})"
+        yield f"{key}.hold: expected `true`, or a number less than `nth` ({fault.nth}), not {fault.hold}"
     if not at_failpoint and fault.where and fault.do not in RESPONSE_FAULTS:
-        yield f"{key}.where: requires a failpoint trigger, or a drop_response or hold_response fault"
+        yield f"{key}.where: requires a failpoint trigger, unless the fault is 'drop_response' or 'hold_response'"
     for name, number in (("nth", fault.nth), ("hits", fault.hits)):
         if number < 1:
             yield f"{key}.{name}: expected 1 or more, not {number}"
@@ -225,17 +225,17 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
     for name in _TYPE_FIELDS:
         given = getattr(fault, name) != getattr(_FAULT_WITH_DEFAULTS, name)
         if name in needed and not given:
-            yield f"{key}.{name}: required for {standard_value(fault.do)}; expected {_EXPECTED_VALUES[name]}"
+            yield f"{key}.{name}: required for {standard_value(fault.do)!r} faults; expected {_EXPECTED_VALUES[name]}"
         elif given and name not in (*needed, *allowed):
-            yield f"{key}.{name}: not supported by {standard_value(fault.do)}; remove it"
+            yield f"{key}.{name}: not supported by {standard_value(fault.do)!r} faults; remove it"
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
-        yield f"{key}.where: expected one field with at least one value"
+        yield f"{key}.where: must list exactly one field, with at least one value to match"
     if fault.where and fault.nth > 1:
         yield f"{key}.nth: must be 1 when `where` is set"
     if fault.do in _SIGNAL_FAULTS and fault.where and (fault.hits, *map(len, fault.where.values())) != (1, 1):
         yield f"{key}.where: expected one value and `hits = 1`, because a {fault.do} fault is injected only once"
     if not 0 <= fault.percent <= 100:
-        yield f"{key}.percent: expected 0 to 100"
+        yield f"{key}.percent: expected 0 to 100, not {fault.percent:g}"
 
 
 def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
@@ -251,11 +251,14 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     crossing = crossing_pairs(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
     rpc_links = {(proxy.src, proxy.dst) for proxy in proxies if proxy.dst in known.processes}
     if fault.do in RESPONSE_FAULTS and parse_one_way_link(fault.target) not in rpc_links:
-        yield f"{key}: {fault.do} requires a [[link]] between two processes, as 'CLIENT > SERVER', not {fault.target!r}"
+        yield (
+            f"{key}: invalid target {fault.target!r} for a {fault.do!r} fault; "
+            "expected 'CLIENT > SERVER', where a [[link]] connects the two processes"
+        )
     elif crossing.isdisjoint(faultable_pairs(known.links, known.groups, known.peers)):
         yield (
-            f"{key}: no link in {fault.target!r} supports faults; "
-            "add a [[link]] table for it, or name servers of the same built-in cluster"
+            f"{key}: faults cannot be injected on any link in {fault.target!r}; "
+            "add a [[link]] table, or name servers of the same built-in cluster"
         )
     elif fault.do == "loss" and any(one.pairs & crossing for one in proxies if one.dst not in known.processes):
         yield f"{key}: loss is not supported on a TCP connection to a server; use 'partition', 'latency' or 'reset'"

@@ -43,7 +43,10 @@ class MatrixSpec(SpecTable, frozen=True):
 def matrix_errors(matrix: MatrixSpec, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     """Yield validation errors. `allowed_values` maps each setting to its values."""
     if not {matrix.rows, matrix.columns} <= allowed_values.keys() or matrix.rows == matrix.columns:
-        yield f"matrix: expected two different settings of this spec, not {matrix.rows!r} and {matrix.columns!r}"
+        yield (
+            "matrix: `rows` and `columns` must name two different settings in this spec, "
+            f"not {matrix.rows!r} and {matrix.columns!r}"
+        )
         return
     named = [(matrix.rows, row) for row in matrix.starred]
     named += [(matrix.columns, column) for columns in matrix.starred.values() for column in columns]

@@ -322,10 +322,10 @@ def _error_with_key_first(error: str) -> str:
 
 def _time_errors(info: ScenarioInfo) -> Iterator[str]:
     if not 0 < info.duration_s <= 600:
-        yield f"scenario.duration_s: expected more than 0 and at most 600, not {info.duration_s:g}"
+        yield f"scenario.duration_s: expected a number greater than 0 and at most 600, not {info.duration_s:g}"
     if not all(0 <= usual_s <= info.duration_s for usual_s in info.typical_durations_s):
         actual = list(info.typical_durations_s)
-        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {actual}"
+        yield f"scenario.usual_s: expected two run times (broken, fixed) between 0 and `duration_s`, not {actual}"
     if not 0.1 <= info.exact_scale <= 100:
         yield f"scenario.exact_scale: expected 0.1 to 100, not {info.exact_scale:g}"
     if not 0 <= info.core_share <= 1:
@@ -335,10 +335,10 @@ def _time_errors(info: ScenarioInfo) -> Iterator[str]:
 def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     """Yield the validation errors that the types alone cannot catch, each starting with its key."""
     if not _SLUG.match(spec.slug):
-        yield f"scenario.slug: invalid slug {spec.slug!r}; expected words of a-z and 0-9 joined by '-'"
+        yield f"scenario.slug: invalid slug {spec.slug!r}; expected lowercase letters, digits and single hyphens"
     yield from _time_errors(spec.scenario)
     if spec.verdict.min_violations < 1 or spec.verdict.max_violations < 0:
-        yield "verdict: at_least must be 1 or more, and max_violations must be 0 or more"
+        yield "verdict: `at_least` must be 1 or more, and `max_violations` must be 0 or more"
     yield from _duplicate_errors("toggle", (setting.name for setting in spec.settings))
     for i, setting in enumerate(spec.settings):
         yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.report)
@@ -363,7 +363,7 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     if spec.drill.served is not None:
         yield from expression_errors("drill.served.is", spec.drill.served.expression, (*processes, *servers))
         if spec.drill.served.fixed <= 0:
-            yield f"drill.served.cured: expected more than 0, not {spec.drill.served.fixed:g}"
+            yield f"drill.served.cured: expected a positive number, not {spec.drill.served.fixed:g}"
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
     known = _known_names(spec)
@@ -400,7 +400,7 @@ def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
 def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport) -> Iterator[str]:
     boolean_values = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
     if len(boolean_values) == 2 and boolean_values not in _BOOLEAN_VALUE_PAIRS:
-        yield f"{key}.values: a boolean setting must use off and on, not {' and '.join(sorted(boolean_values))}"
+        yield f"{key}.values: a boolean setting must use 'off' and 'on', not {' and '.join(sorted(boolean_values))}"
     for variant in ("broken", "canonical"):
         if setting.value_in(variant) not in setting.values:
             yield f"{key}.{variant}: {setting.value_in(variant)!r} is not one of {', '.join(setting.values)}"

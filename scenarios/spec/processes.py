@@ -98,7 +98,7 @@ def proc_errors(
         if not all(map(NAME.match, proc.names)):
             yield (
                 f"{key}.name: invalid name {proc.names[-1]!r}; "
-                "expected a lowercase letter and up to 11 more letters or digits"
+                "expected 1 to 12 lowercase letters or digits, starting with a letter"
             )
         if has_proxies and any(map(_PROXY.match, proc.names)):
             yield f"{key}.name: the name {proc.name!r} is reserved for a link proxy"

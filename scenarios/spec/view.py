@@ -316,7 +316,7 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
             )
             yield from _same_as_errors(f"view.{part}[{i}]", column, view.column if part == "column" else ())
             if column.strip and (part == "counter" or column is not view.column[-1]):
-                yield f"view.{part}[{i}].strip: only the last column can be a strip"
+                yield f"view.{part}[{i}].strip: can be set only on the last column"
     for i, curve in enumerate(view.curve):
         yield from _curve_errors(f"view.curve[{i}]", curve, processes)
     if window is not None:
@@ -334,15 +334,15 @@ def _layout_errors(view: View, known: tuple[str, ...]) -> Iterator[str]:
             yield f"{key}: unknown process {name!r}{did_you_mean(name, known)}"
     if placed and len(view.column) < (2 if view.ring else 1):
         yield (
-            "view: too few columns; `racks` requires one (server state) "
-            "and `ring` requires two (server state, rows received)"
+            "view: too few columns; `racks` requires a column for the server state, "
+            "and `ring` also requires a second column for the rows received"
         )
 
 
 def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterator[str]:
     yield from source_errors(f"{key}.of", curve.of, processes)
     if curve.full <= 0:
-        yield f"{key}.full: expected more than 0, not {curve.full:g}"
+        yield f"{key}.full: expected a positive number, not {curve.full:g}"
     if curve.depth < 0:
         yield f"{key}.depth: expected 0 or more, not {curve.depth:g}"
     if curve.bad and not COMPARISON.match(curve.bad):
@@ -366,7 +366,10 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
             f"not {column.show!r}"
         )
     elif parse_show(column)[0] == "each" and (match := _SOURCE.match(column.of)) is not None and not match[2]:
-        yield f"{key}.of: 'each' requires a process name, because records of different processes are unordered"
+        yield (
+            f"{key}.of: must name a process when `show` is 'each FIELD', "
+            "because records from different processes have no defined order"
+        )
     for name in ("bad", "good"):
         if getattr(column, name) and not COMPARISON.match(getattr(column, name)):
             yield f"{key}.{name}: expected a comparison such as '> 1', not {getattr(column, name)!r}"

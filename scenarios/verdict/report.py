@@ -184,7 +184,11 @@ def _verdict_text(last: LatestVerdict | None) -> str:
 
 def format_report_row(row: ReportRow) -> str:
     """Describe an incident that has an original report but is not implemented."""
-    lines = [f"{row.n:02} {row.report.issue}", f"   {row.family} · {row.mechanism} · not implemented (report only)", ""]
+    lines = [
+        f"{row.n:02} {row.report.issue}",
+        f"   {row.family} · {row.mechanism} · not implemented (description only)",
+        "",
+    ]
     return "\n".join([*lines, *_format_report(row.report)])
 
 
@@ -220,7 +224,7 @@ def format_spec(spec: IncidentSpec) -> str:
     lines += map(_paragraph, _describe_faults(spec.faults))
     lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observables)]
     if spec.errata:
-        lines += ["", "Corrections to the report"]
+        lines += ["", "Corrections to the original report"]
         lines += [_paragraph(f"- {text}") for text in spec.errata]
     lines.append("")
     for title, text in (
@@ -259,7 +263,7 @@ def spec_sections(spec: IncidentSpec) -> Sections:
             "WHAT TO WATCH",
             tuple(f"{observable.view}: {observable.what}" for observable in spec.observables),
         ),
-        Section("erratum", "CORRECTIONS TO THE REPORT", spec.errata),
+        Section("erratum", "CORRECTIONS TO THE ORIGINAL REPORT", spec.errata),
         Section("telltale", "KEY EVIDENCE", (spec.drill.key_evidence,)),
         Section("lesson", "LESSON", (spec.drill.lesson,)),
         Section("real_world", "RELATED READING", spec.report.real_world),

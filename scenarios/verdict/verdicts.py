@@ -198,11 +198,11 @@ def _first_broken_record(run_dir: Path) -> str:
 def _first_changed_file(stored: dict[str, str], current: dict[str, str]) -> str:
     for file in sorted({*stored, *current}):
         if file not in current:
-            return f"{file}: is missing"
+            return f"{file}: file is missing"
         if file not in stored:
-            return f"{file}: was added after the verdict"
+            return f"{file}: file was added after the verdict was computed"
         if stored[file] != current[file]:
-            return f"{file}: was modified after the verdict"
+            return f"{file}: file was modified after the verdict was computed"
     return ""
 
 
@@ -212,10 +212,10 @@ def raw_line(run_dir: Path, where: str) -> str:
     try:
         # The file name comes from verdict.json and is untrusted.
         if "\0" in file or not (run_dir / file).resolve().is_relative_to(run_dir.resolve()):
-            return "is outside the run directory"
+            return "the file is outside the run directory"
         lines = read_file(run_dir / file, RUN_FILE_BYTES_MAX).decode(errors="replace").splitlines()
     except OSError as error:
-        return f"cannot be read: {error.strerror}"
+        return f"cannot read the file: {error.strerror}"
     if not number:
         return "\n".join(lines)
     return lines[int(number) - 1] if number.isdigit() and 0 < int(number) <= len(lines) else "no such line"

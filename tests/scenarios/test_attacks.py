@@ -232,7 +232,7 @@ def test_removed_records_are_reported(tmp_path: Path) -> None:
         shutil.rmtree(run_dir)
         said, complained = run.process.communicate()
     assert (run.process.returncode, said) == (4, "")
-    assert complained.splitlines()[-1] == f"faultline: {run_dir}/params.json: is missing"
+    assert complained.splitlines()[-1] == f"faultline: {run_dir}/params.json: file is missing"
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.exhaustive)])

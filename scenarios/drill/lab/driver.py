@@ -243,7 +243,7 @@ class LabDriver:
         correct = diagnosis.root_cause_id == self._fault.id
         if correct:
             await self._session.submit("heal")
-        result = "fault repaired" if correct else "no such fault found"
+        result = "fault repaired" if correct else "diagnosed fault not found"
         self._observer.write("crew", f"{result}: {diagnosis.argument}", self._view.now_us)
         actions = self._journal.actions
         actions[index] = replace(actions[index], result=f"repair crew: {result}", delayed_until_s=self._journal.now_s())

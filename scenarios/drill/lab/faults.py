@@ -219,11 +219,11 @@ def build_spec(seed: int) -> IncidentSpec:
     return IncidentSpec(
         scenario=ScenarioInfo(LAB, 0, fault.description, "Lab cluster", "agreement", 600.0, ""),
         report=OriginalReport(
-            "", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()
+            "", "", "A five-node cluster serves low-latency writes for four clients", "", "", (), (), ()
         ),
         processes=tuple(ProcessSpec(node, "cluster.node") for node in NODES),
         settings=_operator_settings(),
-        verdict=VerdictRule("a second during which an alert was firing", 1),
+        verdict=VerdictRule("each second in which an alert is firing", 1),
         drill=DrillSpec(
             alert_descriptions=(),
             diagnoses=tuple(_diagnoses(fault)),

@@ -18,7 +18,7 @@ from tests.scenarios.chaos.case_runner import ChaosResult
 
 # Text that indicates a bug in faultline.
 _INTERNAL_ERROR = re.compile(r"Traceback|\b(Assertion|Attribute|Index|Key|Name|Runtime|Type|Value)Error\b")
-_NO_LINE = ("cannot be read", "no such line")
+_NO_LINE = ("cannot read the file", "no such line")
 
 
 def find_problems(ended: ChaosResult) -> list[str]:

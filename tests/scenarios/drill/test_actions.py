@@ -46,7 +46,7 @@ def test_valid_line_is_parsed(line: str, deed: DrillAction) -> None:
     ("line", "why"),
     [
         ("at 6 resovle", "unknown action 'resovle' (did you mean 'resolve'?); expected one of ack, "),
-        ("at soon take", "expected a time in seconds after the page, not 'soon'"),
+        ("at soon take", "invalid time 'soon': expected a delay after the page"),
         ("batch x over", "expected a batch number, not 'x'"),
         ("ack it", "unexpected argument 'it'"),
         ("pin w1", "pin: expected a log file such as history/w1, not 'w1'"),

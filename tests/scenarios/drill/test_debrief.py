@@ -141,11 +141,14 @@ def test_customer_impact_shows_its_scored_share() -> None:
         played = log(verdicts, *CURE)
         return describe_impact(played, score_drill(played, CARD.drill), CARD.drill)
 
-    assert told("..✖✖✓✓") == "20 violations; no penalty, because those batches started before the ack target (20 s)"
     assert (
-        told("..✖✖✖✓✓")
-        == "30 violations; the batches that started after the ack target (20 s) had 33% of the unmitigated impact"
+        told("..✖✖✓✓")
+        == "20 violations; no penalty, because the affected batches started before the ack target time (20 s)"
+    )
+    assert (
+        told("..✖✖✖✓✓") == "30 violations; the batches that started after the ack target time (20 s) "
+        "had 33% of the impact expected without mitigation"
     )
     assert told("..✖") == "10 violations; the drill ended too early to score the impact"
-    assert told("....!!") == "no affected batch could be scored"
+    assert told("....!!") == "none of the affected batches had a valid result"
     assert told("..✓✓") == "0 violations"

@@ -122,15 +122,15 @@ def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
     [
         (
             "cut w2 | payd",
-            "partition w2 | payd: none of these links supports faults; supported links: payd | w1, redis | w1",
+            "partition w2 | payd: faults cannot be injected on these links; supported links: payd | w1, redis | w1",
         ),
-        ("slow w2 5ms", "latency w2: none of these links supports faults; supported links: payd | w1, redis | w1"),
+        ("slow w2 5ms", "latency w2: faults cannot be injected on these links; supported links: payd | w1, redis | w1"),
         ("drop-response w2 > payd", "drop-response w2 > payd: this link has no RPC proxy; supported links: w1 > payd"),
         (
             "hold-response w1 > redis 1s",
             "hold-response w1 > redis: this link has no RPC proxy; supported links: w1 > payd",
         ),
-        ("loss redis 20%", "loss redis: loss is not supported on a TCP connection; use partition or latency"),
+        ("loss redis 20%", "loss redis: loss is not supported on a TCP connection; use 'partition' or 'latency'"),
     ],
 )
 def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, text: str, said: str) -> None:

@@ -44,9 +44,9 @@ def test_tampered_ledger_is_rejected(tmp_path: Path, mutate: Callable[[list[byte
 
 def test_a_missing_ledger_and_a_missing_field_are_broken_records(tmp_path: Path) -> None:
     records = Records(stale_lock_run(tmp_path, LEDGER))
-    with pytest.raises(RecordsDamaged, match=r"ledger/other\.jsonl: is missing"):
+    with pytest.raises(RecordsDamaged, match=r"ledger/other\.jsonl: file is missing"):
         records.ledger("other")
-    with pytest.raises(RecordsDamaged, match=r"ledger/payd\.jsonl:1: has no field 'amount'"):
+    with pytest.raises(RecordsDamaged, match=r"ledger/payd\.jsonl:1: record has no field 'amount'"):
         records.ledger("payd")[0]["amount"]
 
 
@@ -54,7 +54,7 @@ def test_process_that_never_started_has_no_records(tmp_path: Path) -> None:
     started = [{"mono_ns": 1, "event": "started", "process": "payd", "pid": 7}]
     write_lines(tmp_path / "supervisor.jsonl", started)
     assert Records(tmp_path).ledger("dump") == []
-    with pytest.raises(RecordsDamaged, match=r"ledger/payd\.jsonl: is missing"):
+    with pytest.raises(RecordsDamaged, match=r"ledger/payd\.jsonl: file is missing"):
         Records(tmp_path).ledger("payd")
 
 

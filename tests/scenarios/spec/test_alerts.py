@@ -29,7 +29,7 @@ from tests.scenarios.spec.test_model import TEXT
         (
             'when = "> 0"',
             'when = "> 0"\nagainst = "yesterday"',
-            "against: expected 'quiet' or no value, not 'yesterday'",
+            "against: invalid value 'yesterday'",
         ),
         ('when = "> 0"', 'when = "> 0"\nlasting_s = -1', "lasting_s: expected 0 or more"),
         ('{value}"', '{number}"', "say: unknown placeholder {number}"),

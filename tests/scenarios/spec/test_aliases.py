@@ -78,7 +78,7 @@ def test_standard_fault_verbs_give_the_same_spec(alias, stored, fields, phase):
     [
         ("partiton", "begin", "skew, partition, latency, loss"),
         ("partiton", "begin", "did you mean 'partition'"),
-        ("latency", "begin", "delay_ms: required for latency"),
+        ("latency", "begin", "delay_ms: required for 'latency'"),
         ("partition", "fault:partiton", "did you mean 'fault:partition'"),
     ],
 )

@@ -27,7 +27,7 @@ from tests.scenarios.spec.test_model import TEXT
             'counter = "charge"',
             "demo.counter.counter: 'charge' is not the title of a counter in [view]",
         ),
-        ('column = "charges"', 'column = "token"', "demo.counter.column: cannot count bad rows: column 'token'"),
+        ('column = "charges"', 'column = "token"', "demo.counter.column: cannot count failing rows: column 'token'"),
         ('column = "charges"', 'column = "charges"\nshow = "som"', "demo.counter.show: invalid enum value 'som'"),
         ('column = "charges"', "", "demo.counter: expected exactly one of `column` and `counter`"),
         (

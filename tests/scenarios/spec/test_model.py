@@ -26,7 +26,7 @@ TEXT = FILE.read_text(encoding="utf-8")
     [
         ('slug = "stale-lock-holder"', 'slug = "Stale"', "scenario.slug: invalid slug 'Stale'"),
         ("n = 2", 'n = "2"', "scenario.n: expected `int`, got `str`"),
-        ("duration_s = 12.0", "duration_s = 0.0", "scenario.duration_s: expected more than 0"),
+        ("duration_s = 12.0", "duration_s = 0.0", "scenario.duration_s: expected a number greater than 0"),
         ('mechanism = "selection"', 'mechanism = "luck"', "scenario.mechanism: invalid enum value 'luck'"),
         (
             'title = "Stale lock holder writes after TTL expiry"\n',
@@ -50,7 +50,7 @@ TEXT = FILE.read_text(encoding="utf-8")
             'patterns = ["No token"]',
             "toggle[0].patterns: 'No token' is not listed in [seed]",
         ),
-        ("failpoint:pay.before_charge@w1", "pay.before_charge", "fault[0].on: expected 'failpoint:NAME@PROCESS' or"),
+        ("failpoint:pay.before_charge@w1", "pay.before_charge", "fault[0].on: invalid trigger 'pay.before_charge'"),
         ('target = "w1"', 'target = "w2"', "fault[0].target: expected 'w1'"),
         ('do = "pause"', 'do = "explode"', "fault[0].do: invalid enum value 'explode': expected one of pause, "),
         ('mechanism = "selection"', 'mechanism = "Selection"', "convergence (did you mean 'selection'?)"),
@@ -81,11 +81,11 @@ TEXT = FILE.read_text(encoding="utf-8")
             'timers_ms.election = "$lock"',
             "backend.kv.timers_ms.election: expected milliseconds, not 'redis'",
         ),
-        ('when = "lock=redis"', 'policy.pre_vote = "on"', "backend.redis.policy: requires kind 'etcd' or"),
+        ('when = "lock=redis"', 'policy.pre_vote = "on"', "backend.redis.policy: requires `kind` to be 'etcd' or"),
         (
             'when = "lock=redis"',
             "replicate = true",
-            "backend.redis.replicate: requires kind 'redis' and a count of 2 or more",
+            "backend.redis.replicate: requires `kind` to be 'redis' and `count` to be 2 or more",
         ),
         (
             'when = "lock=redis"',
@@ -101,14 +101,14 @@ TEXT = FILE.read_text(encoding="utf-8")
         (
             'values = ["off", "on"]',
             'values = ["off", "ON"]',
-            "toggle[0].values: a boolean setting must use off and on",
+            "toggle[0].values: a boolean setting must use 'off' and 'on'",
         ),
         (
             'values = ["off", "on"]',
             'values = ["false", "on"]',
-            "toggle[0].values: a boolean setting must use off and on",
+            "toggle[0].values: a boolean setting must use 'off' and 'on'",
         ),
-        ("at_least = 10", "at_least = -10", "verdict: at_least must be 1 or more"),
+        ("at_least = 10", "at_least = -10", "verdict: `at_least` must be 1 or more"),
         ('name = "fraud"', 'name = "fraud"\ncount = 65', "proc[0].count: expected at most 64"),
         ('name = "fraud"', 'name = "w"\ncount = 2', "proc[2].name: the name 'w1' is already used by proc[0]"),
         ('name = "fraud"', 'name = "fraudulently"\ncount = 2', "proc[0].name: invalid name 'fraudulently2'"),
@@ -239,7 +239,7 @@ def test_setting_that_is_invalid_alone_has_a_reason() -> None:
         (
             'registry = "registry"',
             'registry = "db"',
-            "backend.db.registry: requires kind 'ringstore', and must name an 'etcd' backend",
+            "backend.db.registry: requires `kind` to be 'ringstore', and must name a previously defined etcd backend",
         ),
         (
             'registry = "registry"',

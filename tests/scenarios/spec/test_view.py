@@ -39,7 +39,7 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         (
             'of = "ledger/payd:charged"\nshow = "caller"',
             'of = "ledger:charged"\nshow = "each caller"',
-            "view.column[2].of: 'each' requires a process name",
+            "view.column[2].of: must name a process",
         ),
         ('bad = "> 1"', 'bad = "much"', "view.column[3].bad: expected a comparison such as '> 1', not 'much'"),
         (

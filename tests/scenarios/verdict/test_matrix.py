@@ -78,8 +78,18 @@ def test_spec_without_a_matrix_has_no_combinations() -> None:
 @pytest.mark.parametrize(
     ("rows", "columns", "more", "said"),
     [
-        ("lock", "lock", "", "matrix: expected two different settings of this spec, not 'lock' and 'lock'"),
-        ("lock", "lok", "", "matrix: expected two different settings of this spec, not 'lock' and 'lok'"),
+        (
+            "lock",
+            "lock",
+            "",
+            "matrix: `rows` and `columns` must name two different settings in this spec, not 'lock' and 'lock'",
+        ),
+        (
+            "lock",
+            "lok",
+            "",
+            "matrix: `rows` and `columns` must name two different settings in this spec, not 'lock' and 'lok'",
+        ),
         (
             "lock",
             "fencing",

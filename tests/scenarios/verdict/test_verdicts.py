@@ -137,12 +137,12 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
         # Removing the last line or rebuilding the chain leaves a valid chain. The digests detect both.
         (
             _rewrite("ledger/payd.jsonl", lambda text: b"".join(text.splitlines(keepends=True)[:-1])),
-            "ledger/payd.jsonl: was modified",
+            "ledger/payd.jsonl: file was modified",
         ),
-        (lambda run_dir: write_ledger(run_dir / "ledger" / "payd.jsonl", TWICE[:3]), "ledger/payd.jsonl: was modified"),
-        (_rewrite("history/w1.jsonl", lambda text: text + b'{"type":"ok"}\n'), "history/w1.jsonl: was modified"),
-        (_rewrite("supervisor.jsonl", lambda text: text.replace(b"100", b"101")), "supervisor.jsonl: was modified"),
-        (_rewrite("params.json", lambda text: text.replace(b'"seed":1', b'"seed":2')), "params.json: was modified"),
+        (lambda run_dir: write_ledger(run_dir / "ledger" / "payd.jsonl", TWICE[:3]), "ledger/payd.jsonl: file was modified"),
+        (_rewrite("history/w1.jsonl", lambda text: text + b'{"type":"ok"}\n'), "history/w1.jsonl: file was modified"),
+        (_rewrite("supervisor.jsonl", lambda text: text.replace(b"100", b"101")), "supervisor.jsonl: file was modified"),
+        (_rewrite("params.json", lambda text: text.replace(b'"seed":1', b'"seed":2')), "params.json: file was modified"),
         (
             _rewrite("params.json", lambda text: text.replace(b'"seed"', b'"seeds"')),
             "params.json: Object contains unknown field",
@@ -151,8 +151,8 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
             _rewrite("verdict.json", lambda text: text.replace(b'"FAIL"', b'"PASS"')),
             "PASS (violations: 2), but the recomputed verdict is FAIL",
         ),
-        (lambda run_dir: (run_dir / "ledger" / "payd.jsonl").unlink(), "ledger/payd.jsonl: is missing"),
-        (lambda run_dir: (run_dir / "trace" / "w3.jsonl").write_bytes(b""), "trace/w3.jsonl: was added"),
+        (lambda run_dir: (run_dir / "ledger" / "payd.jsonl").unlink(), "ledger/payd.jsonl: file is missing"),
+        (lambda run_dir: (run_dir / "trace" / "w3.jsonl").write_bytes(b""), "trace/w3.jsonl: file was added"),
     ],
 )
 def test_verify_detects_tampering(tmp_path: Path, touch: Callable[[Path], object], said: str) -> None:
@@ -170,7 +170,7 @@ def test_tampered_records_are_not_passed_to_the_oracle(tmp_path: Path) -> None:
     history.write_bytes(history.read_bytes().replace(b'"value":{', b'"value":"x","was":{', 1))
     outcome = verify(run_dir)
     assert (outcome.verdict, outcome.violations.count, outcome.coverage) == ("ERROR", 0, {})
-    assert outcome.error == "history/w1.jsonl: was modified after the verdict"
+    assert outcome.error == "history/w1.jsonl: file was modified after the verdict was computed"
 
 
 def test_an_unfinished_run_cannot_be_verified(tmp_path: Path) -> None:

@@ -132,14 +132,14 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
     assert run(["verify", str(sealed(tmp_path / "vacuous", late=False))]) == UNKNOWN
     (failed / "ledger" / "payd.jsonl").unlink()
     assert run(["verify", str(failed)]) == ENVIRONMENT
-    assert "! ledger/payd.jsonl: is missing" in capsys.readouterr().out
+    assert "! ledger/payd.jsonl: file is missing" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
     ("arguments", "reason"),
     [
         (["run", "hll"], "unknown incident 'hll' (did you mean 'hll-bad-merge'?)"),
-        (["run", "25"], "unknown incident '25' (faultline incidents lists them)"),
+        (["run", "25"], "unknown incident '25' (run `faultline incidents` for a list)"),
         (["run", "stale-lock"], "unknown incident 'stale-lock' (did you mean 'stale-lock-holder'?)"),
         (["run", "stale-lock-holder", "--set", "lock=zookeeper"], "lock=zookeeper: expected one of redis, "),
         (["run", "stale-lock-holder", "--set", "ttl_ms=1"], "ttl_ms=1: expected one of 500, 1000, 2000"),
@@ -181,7 +181,7 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
         (["matrix", "stale-lock-holder", "--scale", "0"], "0"),
         (["run", "stale-lock-holder", "--watch", "--set", "ttl_ms=1"], "ttl_ms=1: expected one of"),
         (["run", "stale-lock-holder", "--watch", "--json"], "--json cannot be combined with --watch"),
-        (["replay", "/"], "/ is not a run directory: params.json: is missing"),
+        (["replay", "/"], "/ is not a run directory: params.json: file is missing"),
         (["verify", "/nowhere"], "/nowhere is not the directory of a finished run"),
     ],
 )

@@ -95,7 +95,7 @@ def own(side: str) -> dict[str, str]:
     [
         ({"seed": 1}, "seeds"),
         ({"scale": 3.0}, "×1 and ×3"),
-        ({"settings": {**own("canonical"), "ttl_ms": "500"}}, "fixed run had ttl_ms=500"),
+        ({"settings": {**own("canonical"), "ttl_ms": "500"}}, "fixed run used ttl_ms=500"),
         ({"manual_action_log": ("pause w1",)}, "fixed run was modified"),
     ],
 )

@@ -126,7 +126,7 @@ class DemoController(Controller):
         if (expected_s := view.expected_s.get("broken", 0.0)) > LIVE_RUN_MAX_S and self._demo.step == DemoState.STEPS[
             0
         ]:
-            return f"the run would take {expected_s:.0f} s on this busy machine"
+            return f"this machine is busy, so a live run would take {expected_s:.0f} s"
         is_delayed = False
         for side in self._reached_sides():
             run = view.runs.get(side)
@@ -148,7 +148,7 @@ class DemoController(Controller):
             pair = await self._runs.find_recorded_pair(self._demo.slug)
         except UsageError:
             return  # no recording; the narrator already reports the result and how to retry
-        self._dashboard.say(f"{reason}: showing a recording instead")
+        self._dashboard.say(f"{reason}; showing a recording instead")
         self._latest_request += 1
         self._recorded_request = self._latest_request
         await self._play_if_latest(pair, self._latest_request)

@@ -33,7 +33,7 @@ ACTIONS = (
         shown="n",
         group="stage",
         label="Next",
-        about="Go to the next step, or to the next incident after the lesson. You can also press →, enter or pgdn.",
+        about="Go to the next step, or from the last step to the next incident. You can also press →, enter or pgdn.",
     ),
     Action(
         name="freeze-runs",
@@ -96,7 +96,7 @@ ACTIONS = (
         shown="A",
         group="stage",
         label="Again",
-        about="Restart this incident from its question, with new runs.",
+        about="Restart this incident from the first step and run both variants again.",
     ),
     Action(
         name="recorded",

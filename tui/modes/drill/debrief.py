@@ -63,7 +63,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         for effect in measure_effects(log)
     )
     remediation = (
-        f"outstanding for {format_violations(score.impact.violations)}; a setting change does not undo past impact"
+        f"still needed for {format_violations(score.impact.violations)}; changing a setting does not undo past impact"
         if score.impact.violations
         else ""
     )

@@ -58,7 +58,7 @@ ACTIONS = (
         shown="m",
         group="drill",
         label="Mitigate",
-        about="Change a service setting. Live settings apply immediately, others from the next batch.",
+        about="Change a service setting. Live settings apply immediately; others apply from the next batch.",
         keywords="apply a mitigation",
     ),
     Action(
@@ -181,7 +181,7 @@ ACTIONS = (
         shown="A–H",
         group="drill",
         label="Select",
-        about="Select the diagnosis with this letter; enter submits it.",
+        about="Select the diagnosis with this letter, then press enter to submit it.",
     ),
     Action(
         name="previous-value",
@@ -207,7 +207,7 @@ ACTIONS = (
         keys=("space",),
         shown="space",
         group="drill",
-        label="Apply and stay",
+        label="Apply, keep open",
         about="Apply the selected value and keep the dialog open.",
     ),
     Action(

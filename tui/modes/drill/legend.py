@@ -10,7 +10,7 @@ from tui.widgets.legend import Legend, Symbol
 _BATCHES = {
     BatchState.RUNNING: "batch running",
     BatchState.CLEAN: "batch without violations",
-    BatchState.IMPACTED: "batch with violations, and how many",
+    BatchState.IMPACTED: "batch with violations (count shown)",
     BatchState.UNSCORED: "not scored: the host was overloaded",
 }
 _DRILL_BATCHES = [
@@ -22,7 +22,7 @@ LEGENDS: dict[str, Legend] = {
         "Batches": _DRILL_BATCHES,
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert resolved"),
-            Symbol("↑ ↓", "warn", "metric is above, or below, its baseline"),
+            Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
             Symbol("·", "dim", "the event did not occur in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),
         ],

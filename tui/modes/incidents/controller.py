@@ -129,7 +129,7 @@ class IncidentController(Controller):
             label="Wait, then quit",
             short_label="Wait",
             hint="wait",
-            explanation="w waits for the verdict, then quits.",
+            explanation="Press w to wait for the verdict and then quit.",
             begin=lambda: self._dashboard.say("waiting for the verdict before quitting; press q for other options"),
             is_done=lambda: self._view.running_view is None,
         )
@@ -324,7 +324,7 @@ class IncidentController(Controller):
         view = self._view
         if view.background_view is not None:
             self._dashboard.say(
-                f"{view.background_view.slug} is the running incident: select it and press s to stop it", bad=True
+                f"{view.background_view.slug} is still running: select it and press s to stop it", bad=True
             )
         else:
             self._dashboard.begin(self.runs.stop(), "end")
@@ -361,7 +361,9 @@ class IncidentController(Controller):
     def _set_for_next_run(self, name: str, value: str) -> None:
         side = self._state.side
         self.runs.override_setting(self._state.slug, side, name, value)
-        self._store.note(last=StatusText(f"{name}={value} for the next {variant_name(side)} run", f"{name}={value}"))
+        self._store.note(
+            last=StatusText(f"the next {variant_name(side)} run will use {name}={value}", f"{name}={value}")
+        )
 
     def _answer_fault_prompt(self, answer: str, text: str) -> None:
         """Answer a manual run's fault prompt, and show `text` as the last action."""

@@ -104,7 +104,7 @@ ACTIONS = (
         group="incidents",
         label="Manual",
         who="runner",
-        about="Run the broken variant and freeze before each fault, so that you choose what happens.",
+        about="Run the broken variant, freezing before each fault so that you can inject, change or skip it.",
         keywords="inject the faults manually",
     ),
     Action(

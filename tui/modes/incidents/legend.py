@@ -26,11 +26,11 @@ LEGENDS: dict[str, Legend] = {
             *PROCESS_LANES,
         ],
         "Results": [
-            Symbol("✓", "good", "correct, or condition met"),
+            Symbol("✓", "good", "correct value, or condition met"),
             Symbol("✖", "bad", "violation, or value over its limit"),
             Symbol("✗", "bad", "condition not met"),
             Symbol(*CAUSED_BY_FAULT, "expected effect of the fault"),
-            Symbol("".join(dict.fromkeys(SHADES)), "text", "low to high values"),
+            Symbol("".join(dict.fromkeys(SHADES)), "text", "value scale, from low to high"),
             Symbol(MARK, "accent", "highlighted position in a row"),
             Symbol(CHANGED_MARK, "warn", "run with changed settings"),
             Symbol("→", "accent", "value for the next run"),

@@ -40,7 +40,7 @@ from tui.modes.incidents.time_scale import measure_scale, overload_warning, retr
 from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentDetails, IncidentView, SettingInfo, with_differences
 
 SEED_BITS = 16
-STOPPED_EARLY = "it was stopped early"
+STOPPED_EARLY = "stopped before completion"
 
 
 class RunDefaults(msgspec.Struct, frozen=True):
@@ -213,7 +213,7 @@ class IncidentRuns:
         """Return the directories of the latest pair with the expected verdicts. Raise `UsageError` if there is none."""
         pair = await asyncio.to_thread(last_good_pair, self._runs_dir, slug)
         if pair is None:
-            raise UsageError(f"no recorded runs of {slug}: record them with faultline demo --rehearse")
+            raise UsageError(f"no recorded runs of {slug}: run `faultline demo --rehearse` to record them")
         return pair
 
     # ---- runs -------------------------------------------------------------------------------------------------------
@@ -258,7 +258,7 @@ class IncidentRuns:
         answers = None if manual or len(requested) < len(SIDES) else self._view_of(slug).answers_to_repeat
         if manual and not self._has_faults(slug, requested[0], spec):
             self._update_view(slug, overrides=overrides)  # nothing runs, so restore the settings
-            raise UsageError("these settings inject no faults: press t to change one, or v to run both")
+            raise UsageError("no faults to inject with these settings: press t to change a setting, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
         min_scale = max(

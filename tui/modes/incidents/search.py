@@ -13,7 +13,7 @@ from tui.shell.store import Store
 from tui.state import Prompt, hints
 
 SEARCH_VERB = "incident:"
-SEARCH_HINT = "Search by number, name, title, family or fix. enter selects the match."
+SEARCH_HINT = "Search by number, name, title, family or fix. Press enter to select."
 _MATCHES_SHOWN = 3  # matches to name; the rest are counted
 
 

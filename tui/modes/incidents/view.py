@@ -129,7 +129,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
             for setting in self.settings:
                 actual = outcome.settings.get(setting.name, "")
                 if setting.former_values.get(actual, actual) != setting.default(side):
-                    return f"the {variant_name(side)} run had {setting.name}={actual}"
+                    return f"the {variant_name(side)} run used {setting.name}={actual}"
         return ""
 
 

@@ -63,7 +63,7 @@ def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     code, found = faultline(*OPTIONS, "--seed", str(seed), "--batches", "6", "--script", str(script))
     assert code == 1, found
     assert not found["score"]["recovered"]
-    assert found["log"]["deeds"][-1]["effect"] == "repair crew: no such fault found"
+    assert found["log"]["deeds"][-1]["effect"] == "repair crew: diagnosed fault not found"
 
 
 @pytest.mark.parametrize(

@@ -186,13 +186,13 @@ async def test_restart_hides_the_aborted_runs() -> None:
     await stage.press("n", "n", "n")
     stage.keyboard.press("A")
     await asyncio.sleep(0)
-    broken = replace(over.runs["broken"], outcome=None, lost_reason="it was stopped early")
+    broken = replace(over.runs["broken"], outcome=None, lost_reason="stopped before completion")
     stage.store.publish(replace(over, runs={"broken": broken}))
     shown = [
         MODES.load_selector(pane)(stage.store.get(IncidentView), stage.store.ui, 80, 18)
         for pane in ("stage", "stage_sentence")
     ]
-    assert "stopped early" not in joined_text([row for rows in shown for row in rows])
+    assert "stopped before completion" not in joined_text([row for rows in shown for row in rows])
     assert "starting" in joined_text([presenter_status_row(stage.store.get(IncidentView), stage.store.ui)])
     await stage.settled()
     assert not stage.store.ui.of(DemoState).discarding_runs
@@ -285,7 +285,7 @@ async def test_inconclusive_run_falls_back_to_a_recording_at_its_step() -> None:
     for _ in range(3):
         stage.keys.replace_failing_run()
         await stage.settled()
-    assert stage.said == ["the broken run ended with VACUOUS instead of FAIL: showing a recording instead"]
+    assert stage.said == ["the broken run ended with VACUOUS instead of FAIL; showing a recording instead"]
     assert stage.asked[-1] == "show broken canonical"
     assert stage.asked.count("show broken canonical") == 1
     stage.close()
@@ -350,7 +350,7 @@ async def test_slow_run_falls_back_before_it_starts() -> None:
     stage.kept = (Path("broken"), Path("canonical"))
     for about_s, said in (
         (LIVE_RUN_MAX_S, []),
-        (98.0, ["the run would take 98 s on this busy machine: showing a recording instead"]),
+        (98.0, ["this machine is busy, so a live run would take 98 s; showing a recording instead"]),
     ):
         stage.store.publish(replace(incidents_at(0.5), runs={}, expected_s={"broken": about_s}))
         stage.keys.replace_failing_run()

@@ -349,7 +349,7 @@ SENTENCES = [
         "Mitigation submitted",
     ),
     (ONE_CLEAN, "confirm recovery"),
-    (replace(ONE_CLEAN, resolve_requested=True), "Resolution pending"),
+    (replace(ONE_CLEAN, resolve_requested=True), "will be resolved if the next batch"),
     (RECOVERED, "Press D to resolve"),
     (replace(RECOVERED, diagnosis_index=None), "d to diagnose, then D"),
 ]

@@ -325,7 +325,7 @@ def test_stop_does_not_affect_another_incident() -> None:
     )
     bench = Bench(other, slug="lock-leak-crash").press("s")
     assert bench.incident_runs.asked == []
-    assert bench.said == ["stale-lock-holder is the running incident: select it and press s to stop it"]
+    assert bench.said == ["stale-lock-holder is still running: select it and press s to stop it"]
 
 
 def test_running_one_side_from_the_catalog_selects_it() -> None:

@@ -113,7 +113,7 @@ async def test_tried_setting_is_reset_when_both_sides_run(tmp_path: Path, monkey
         calm.setattr(
             runs_module, "condition_holds", lambda *_: False
         )  # no fault would be injected, so nothing runs or is reset
-        with pytest.raises(UsageError, match="inject no faults"):
+        with pytest.raises(UsageError, match="no faults to inject"):
             await runs.run(SLUG, ("broken",), manual=True)
     assert runs.view.overrides == {"broken": {"fencing": "off"}}
     runs.override_setting(SLUG, "broken", "ttl_ms", "500")  # not tried yet
@@ -338,7 +338,7 @@ async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
         await playing
     assert ("fencing set to on", False) in harness.said
     assert harness.run("broken").outcome is None
-    assert harness.run("broken").lost_reason == "it was stopped early"
+    assert harness.run("broken").lost_reason == "stopped before completion"
     assert harness.incident_runs.view.current_values("broken")["fencing"] == "off"  # for the next run
 
 
@@ -354,7 +354,7 @@ async def test_startup_failure_is_reported(tmp_path: Path, refused_port: int) ->
 
 async def test_manual_run_needs_a_fault(tmp_path: Path) -> None:
     harness = await opened(tmp_path, scale=1.0)
-    with pytest.raises(UsageError, match="inject no faults"):
+    with pytest.raises(UsageError, match="no faults to inject"):
         await harness.incident_runs.run("bloom-skips-urls", ("broken",), manual=True)
 
 

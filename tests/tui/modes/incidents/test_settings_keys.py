@@ -15,7 +15,7 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
     assert Bench().press("t").incident_runs.asked == [("broken", "set fencing on")]
     over = Bench(incidents_at()).press("right", "t")
     assert over.incident_runs.asked == [("choose", "canonical", "fencing", "off")]
-    assert over.ui.last.text == "fencing=off for the next fixed run"
+    assert over.ui.last.text == "the next fixed run will use fencing=off"
     assert over.ui.last.short == "fencing=off"
     assert over.press("c").ui.last.text == ""  # the displayed run
     judged = Bench()
@@ -41,7 +41,7 @@ def test_cycling_skips_incompatible_values() -> None:
     over = Bench(replace(incidents_at(), incident=replace(card, settings=toggles))).press("t")
     assert over.incident_runs.asked == [("choose", "broken", "fencing", "on")]
     assert over.said == ["no such value"]
-    assert over.ui.last.text == "fencing=on for the next broken run"
+    assert over.ui.last.text == "the next broken run will use fencing=on"
 
 
 def test_fixed_value_follows_a_tried_value() -> None:

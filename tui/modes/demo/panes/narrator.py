@@ -45,10 +45,10 @@ def _sentence(view: IncidentView, ui: UiState) -> Sentence:
             return (
                 _sentence_of_side(view, "broken")
                 if run is not None and run.lost_reason
-                else ("Ask the audience, then press n.", "dim")
+                else ("Ask the audience this question, then press n.", "dim")
             )
         case "remedies":
-            return "Ask the audience, then press n.", "dim"
+            return "Ask the audience this question, then press n.", "dim"
         case "lesson":
             return _sentence_of_lesson(view)
         case side:

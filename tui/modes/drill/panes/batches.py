@@ -22,7 +22,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     elif view.is_comparing:
         status = "comparison batch running "
     elif view.is_held:
-        status = "held by the instructor "
+        status = "paused by the instructor "
     elif newest.number == view.batches_max or (view.resolve_requested and view.recovered):
         status = "last batch "
     else:

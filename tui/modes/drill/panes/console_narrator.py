@@ -13,7 +13,7 @@ STUCK_BATCHES = 3
 UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
 _DIALOG_ADVICE = {
     "mitigate": "Changes apply to the running service. Check the next batch for their effect.",
-    "hint": "Hints cost points only in a drill. In a real incident, ask for help early.",
+    "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
     "resolve": "Confirm that the service has recovered before you resolve the incident.",
 }
 
@@ -46,10 +46,10 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
     index = min(state.dialog_index, len(view.root_causes) - 1)
     letter = LETTERS[index]
     if index == view.diagnosis_index:
-        return f"{letter} is your current diagnosis. Press another letter to change it; the last submission counts."
+        return f"{letter} is your current diagnosis. Press another letter to change it. Only the last one is scored."
     return (
         f"{letter} is selected. Press enter to submit it. "
-        "The last submission counts, and the debrief shows whether it was correct."
+        "Only your last diagnosis is scored; the debrief shows the result."
     )
 
 
@@ -67,8 +67,10 @@ def _suggest_before_page(view: DrillView) -> tuple[str, str]:
 def _suggest_after_page(view: DrillView) -> tuple[str, str]:
     """Choose a suggestion from the trainee's actions and the results of the batches since the page."""
     if view.recovered and view.resolve_requested:
-        more = " A comparison batch then runs without your mitigations." if view.needs_comparison else ""
-        return f"The incident is resolved if this batch is also clean.{more}", "good"
+        more = (
+            " One more batch will then run without your mitigations, for comparison." if view.needs_comparison else ""
+        )
+        return f"The incident will be resolved if this batch is also clean.{more}", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"Two consecutive batches are clean. Press {keys}.", "good"
@@ -77,7 +79,7 @@ def _suggest_after_page(view: DrillView) -> tuple[str, str]:
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
     last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
     if last is not None and last.state == BatchState.CLEAN and view.resolve_requested:
-        return "Resolution pending: one batch is clean, and the next must be clean too.", "good"
+        return "One batch is clean. The incident will be resolved if the next batch is also clean.", "good"
     if last is not None and last.state == BatchState.CLEAN and trainee_changes:
         return "One batch is clean. Wait for a second one to confirm recovery.", "good"
     if last is not None and last.state == BatchState.IMPACTED and not last.violations:

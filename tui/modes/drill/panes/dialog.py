@@ -107,7 +107,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         "If the latest batch is not clean, the request is rejected and appears in the timeline."
     )
     diagnosis = wrapped(
-        view.diagnosis or "none (press esc, then d)",
+        view.diagnosis or "none (press esc, then d to diagnose)",
         width - 2,
         "text" if view.diagnosis else "warn",
         " Diagnosis       ",

@@ -52,7 +52,7 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     subject = "the network" if on_links else describe_role(first.target)
     question = "Inject a network fault?" if on_links else f"Inject a fault into {subject}?"
     window = _window_description(view, run, first.target)
-    where = window or f"The original fault hits {subject} now"
+    where = window or f"The original fault targets {subject} here"
     why = first.why.removesuffix(".")
     # The reason follows a colon, so it must not contain one.
     reasons = [phrase for phrase in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if phrase]

@@ -86,7 +86,7 @@ def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str)
     ]
     what = f"uses {listed(modified)}" if modified else "uses the default settings again"
     if len(modified) == 1:
-        what += ", with no other change"
+        what += " as its only change"
     message = (
         f"The next {variant_name(side)} run {what}: press {'b' if side == 'broken' else 'c'} to run it, or v for both."
     )
@@ -140,9 +140,9 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
             "warn",
         )
     if side in view.manual_sides and not run.answers:
-        return f"The {name} run will freeze at the point of the original fault and ask you what to inject.", "text"
+        return f"The {name} run will freeze before the incident's fault so that you can choose what to inject.", "text"
     if run.answers and set(run.answers) == {NO_FAULT}:
-        return f"You skipped the fault in the {name} run. Watch whether it fails anyway.", "text"
+        return f"You skipped the fault in the {name} run. Check whether the run still fails.", "text"
     return _what_to_watch(view, side) or f"The {name} run is in progress; its records are shown live.", "text"
 
 
@@ -204,7 +204,7 @@ def _describe_response_fault(fault: ObservedFault) -> str:
     effect = (
         f"delayed by {fault.ms / 1_000:g} s each"
         if fault.do == "hold_response" and fault.ms
-        else "dropped after the requests execute"
+        else "dropped after the requests are processed"
     )
     return f"responses from {callee} to {caller} are {effect}"
 
@@ -259,7 +259,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
             assignment.partition("=")[0] for assignment in incident.missing_fix(shown)
         }
         next_keys = (
-            f"Press t to set {state.setting}, then b to run."
+            f"Press t to change {state.setting}, then b to rerun."
             if is_part_of_fix
             else "Press tab and ↓ to select a setting. Press v to run both."
         )
@@ -292,9 +292,9 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     elif not repeated:
         rerun_hint = " Press v to run both variants with the original faults."
     elif modified:  # settings changed by hand are not repeated
-        rerun_hint = " Press v to repeat this in both runs, with default settings."
+        rerun_hint = " Press v to repeat these faults in both runs, with default settings."
     else:
-        rerun_hint = " Press v to repeat this in both runs."
+        rerun_hint = " Press v to repeat these faults in both runs."
     if not fault_summary:
         return f"{result} after manual actions: {listed(outcome.format_manual_actions())}.{rerun_hint}"
     if not modified:
@@ -351,7 +351,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
         impact = (
             f"the run still had {_violations(outcome.violations.count)}: {listed(_violated_rules(run, outcome), 3)}"
         )
-        why = "A verdict requires the fault: press v to run both variants with it."
+        why = "For a verdict, press v to run both variants with the fault."
         return f"You skipped the fault, and {impact}. {why}", "warn"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return (

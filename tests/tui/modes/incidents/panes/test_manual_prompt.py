@@ -48,10 +48,10 @@ def test_prompt_names_the_target_and_every_answer() -> None:
     [
         (
             120,
-            "The original fault hits w2 now: behind the votes; the next four wait there for a fifth. "
+            "The original fault targets w2 here: behind the votes; the next four wait there for a fifth. "
             "Inject a fault into w2?",
         ),
-        (80, "The original fault hits w2 now: behind the votes. Inject a fault into w2?"),
+        (80, "The original fault targets w2 here: behind the votes. Inject a fault into w2?"),
         (60, "Original fault: behind the votes. Inject it?"),
     ],
 )
@@ -135,7 +135,8 @@ def test_summary_lists_the_injected_faults() -> None:
         broken, answers=("as it happened",), outcome=replace(broken.outcome, manual_action_log=("pause w1",))
     )
     assert told(replace(view, runs={"broken": touched}), 120) == [
-        "You paused w1 for 2.5 s, inside the window: FAIL with 10 violations. Press v to repeat this in both runs."
+        "You paused w1 for 2.5 s, inside the window: FAIL with 10 violations. "
+        "Press v to repeat these faults in both runs."
     ]
 
 

@@ -88,7 +88,7 @@ def test_first_of_simultaneous_faults_is_narrated() -> None:
 def test_manual_run_announces_its_prompt() -> None:
     view = replace(incidents_at(0.05, ("broken",)), manual_sides=("broken",))
     view = replace(view, runs={"broken": replace(view.runs["broken"], window_opens_ns=(), faults=())})
-    assert "will freeze at the point of the original fault" in sentence(view, UIS["run"])[0]
+    assert "will freeze before the incident's fault" in sentence(view, UIS["run"])[0]
 
 
 def test_repeated_manual_action_is_reported_once() -> None:
@@ -190,9 +190,9 @@ def test_failed_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
 
 def test_stopped_run_takes_priority_over_an_earlier_run() -> None:
     over = incidents_at()
-    ended = replace(over.runs["broken"], outcome=None, lost_reason="it was stopped early")
+    ended = replace(over.runs["broken"], outcome=None, lost_reason="stopped before completion")
     view = replace(over, runs={**over.runs, "broken": ended})
-    assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: it was stopped early."
+    assert sentence(view, UIS["run"])[0] == "The broken run ended without a verdict: stopped before completion."
     assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("The fixed run passed")
 
 
@@ -210,7 +210,7 @@ def test_manual_run_names_changed_settings_first() -> None:
         answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, settings=now)
         said = sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
         assert said.startswith("With fencing=on: FAIL with 10 violations. You paused w1 for 2.5 s")
-        assert said.endswith("Press v to repeat this in both runs, with default settings.")
+        assert said.endswith("Press v to repeat these faults in both runs, with default settings.")
         assert view.incident is not None
         half = replace(
             view, incident=replace(view.incident, minimal_fix=("fencing=on", "lock=raft")), runs={"broken": answered}
@@ -233,7 +233,7 @@ def test_manual_setting_change_is_not_offered_for_repeat() -> None:
         settings=now,
     )
     for answers, again in (
-        (("as it happened",), "Press v to repeat this in both runs, with default settings."),
+        (("as it happened",), "Press v to repeat these faults in both runs, with default settings."),
         ((NO_FAULT,), "Press v to run both variants with the original faults."),
     ):
         said = sentence(replace(view, runs={"broken": replace(touched, answers=answers)}), UIS["run"])[0]
@@ -262,7 +262,7 @@ def test_violations_despite_a_skipped_fault_are_reported() -> None:
     calm = replace(run, answers=("nothing",), outcome=replace(run.outcome, verdict="VACUOUS"))
     said = sentence(replace(view, runs={"broken": calm}), UIS["run"])[0]
     assert said.startswith("You skipped the fault, and the run still had 10 violations: duplicate charge.")
-    assert "A verdict requires the fault" in said, "else VACUOUS beside ten violations reads as a contradiction"
+    assert "For a verdict, press v" in said, "else VACUOUS beside ten violations reads as a contradiction"
 
 
 def test_inconclusive_reason_fits_a_small_terminal() -> None:
@@ -324,7 +324,7 @@ def test_equal_results_are_reported_once() -> None:
 
 def test_changed_setting_shows_the_run_key() -> None:
     turned = replace(incidents_at(), overrides={"broken": {"fencing": "on"}})
-    said = "The next broken run uses fencing=on, with no other change: press b to run it, or v for both."
+    said = "The next broken run uses fencing=on as its only change: press b to run it, or v for both."
     does = f"fencing: {turned.settings[0].help}."
     assert sentence(turned, UIS["run"])[0] == f"{said} {does}"
     assert "the fixed run passed" in sentence(turned, with_fields(UIS["run"], side="canonical"))[0]
@@ -392,8 +392,8 @@ def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, 
 @pytest.mark.parametrize(
     ("cure", "said"),
     [
-        (("fencing=on", "lock=raft"), "The fix also needs lock=raft. Press t to set lock, then b to run."),
-        (("lock=raft",), "The fix is lock=raft. Press t to set lock, then b to run."),
+        (("fencing=on", "lock=raft"), "The fix also needs lock=raft. Press t to change lock, then b to rerun."),
+        (("lock=raft",), "The fix is lock=raft. Press t to change lock, then b to rerun."),
     ],
 )
 def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str) -> None:

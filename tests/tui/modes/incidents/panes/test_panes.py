@@ -224,7 +224,7 @@ def test_response_faults_are_described() -> None:
         (held, "Broken run: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
         (
             replace(held, do="drop_response", ms=None),
-            "checkout are dropped after the requests execute (manual), 3 so far.",
+            "checkout are dropped after the requests are processed (manual), 3 so far.",
         ),
     ):
         said, _ = sentence(replace(incidents_at(1.6), runs={"broken": replace(run, faults=(fault,))}), UIS["run"])

@@ -10,4 +10,4 @@ def test_stopped_run_has_no_running_processes() -> None:
     run = incidents_at(0.1, ("broken",)).runs["broken"]
     working = next(process for process in run.processes.values() if process.state == "up")
     assert display_state(working, run) == "up"
-    assert display_state(working, replace(run, lost_reason="it was stopped early")) == "exited"
+    assert display_state(working, replace(run, lost_reason="stopped before completion")) == "exited"

@@ -86,7 +86,7 @@ def test_hidden_quiet_lanes_are_counted() -> None:
     view = view_of("election-storm", run_of("election-storm", [*started(names), *role], 4_000))
     shown = lines(rows(view, ui_state(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
-    assert "quiet processes: tab here, then z" in shown[-1]
+    assert "quiet processes: focus this pane and press z" in shown[-1]
     assert not any("quiet" in line for line in lines(rows(view, ui_state(screen="run", process="kv3"), 100, 30)))
     alone = lines(rows(view, ui_state(screen="run", process="kv3", zoom=True), 100, 4))
     assert "quiet processes: ↑ ↓ to scroll" in alone[-1], "z has done what it can"
@@ -104,7 +104,7 @@ def test_lane_with_a_bad_value_is_hidden_last() -> None:
     )
     shown = lines(rows(view, ui_state(screen="run", process="kv3"), 100, 4))
     assert [line.split()[0] for line in shown[1:]] == ["▸kv3", "kv5", "…"]
-    assert "more processes: tab here, then z" in shown[-1]
+    assert "more processes: focus this pane and press z" in shown[-1]
 
 
 def test_default_selection_waits_for_the_fault_target() -> None:
