@@ -139,10 +139,19 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
             _rewrite("ledger/payd.jsonl", lambda text: b"".join(text.splitlines(keepends=True)[:-1])),
             "ledger/payd.jsonl: file was modified",
         ),
-        (lambda run_dir: write_ledger(run_dir / "ledger" / "payd.jsonl", TWICE[:3]), "ledger/payd.jsonl: file was modified"),
+        (
+            lambda run_dir: write_ledger(run_dir / "ledger" / "payd.jsonl", TWICE[:3]),
+            "ledger/payd.jsonl: file was modified",
+        ),
         (_rewrite("history/w1.jsonl", lambda text: text + b'{"type":"ok"}\n'), "history/w1.jsonl: file was modified"),
-        (_rewrite("supervisor.jsonl", lambda text: text.replace(b"100", b"101")), "supervisor.jsonl: file was modified"),
-        (_rewrite("params.json", lambda text: text.replace(b'"seed":1', b'"seed":2')), "params.json: file was modified"),
+        (
+            _rewrite("supervisor.jsonl", lambda text: text.replace(b"100", b"101")),
+            "supervisor.jsonl: file was modified",
+        ),
+        (
+            _rewrite("params.json", lambda text: text.replace(b'"seed":1', b'"seed":2')),
+            "params.json: file was modified",
+        ),
         (
             _rewrite("params.json", lambda text: text.replace(b'"seed"', b'"seeds"')),
             "params.json: Object contains unknown field",
