@@ -38,11 +38,11 @@ class Duration(click.ParamType[Micros]):
             return value
         text = str(value)
         if len(text) > NUMBER_DIGITS_MAX:
-            self.fail(f"a duration has at most {NUMBER_DIGITS_MAX} characters", param, ctx)
+            self.fail(f"duration is too long (maximum {NUMBER_DIGITS_MAX} characters)", param, ctx)
         seconds = read_number(text)
         duration_us = read_duration(text) if seconds is None else round(seconds * SECOND)
         if duration_us is None or duration_us <= 0:
-            self.fail(f"{text!r} is not a duration such as 10s or 500ms{_spellings_hint(text)}", param, ctx)
+            self.fail(f"expected a duration such as 10s or 500ms, got {text!r}{_spellings_hint(text)}", param, ctx)
         return duration_us
 
 
@@ -59,7 +59,8 @@ class NumberRange(click.ParamType[tuple[int, int]]):
         first, last = read_range(str(value)) or (1, 0)
         if not first <= last or last - first >= self._most:
             self.fail(
-                f"{value!r} is not a number or a range of {self._what} such as 0..1999{_spellings_hint(str(value))}",
+                f"expected a number or a range of {self._what} such as 0..1999, got {value!r}"
+                f"{_spellings_hint(str(value))}",
                 param,
                 ctx,
             )

@@ -49,7 +49,9 @@ def test_damaged_option_starts_from_the_readable_prefix(data: Path, runtime: Pat
     path.write_bytes(path.read_bytes()[:90_000])
     code, report, errors = live(runtime, data, "--damaged")
     assert (code, report["invariants"]["violations"]) == (0, [])
-    assert f"n1: log damaged; discarded everything from: {path}: corrupt record at offset 90000" in errors
+    assert (
+        f"n1: log damaged; discarded all records from this point on: {path}: corrupt record at offset 90000" in errors
+    )
     assert "n1: any entries after 29 are lost" in errors
     assert f"n1: the damaged files were saved in {data / 'n1.damaged-1'}" in errors
     assert (data / "n1.damaged-1" / path.name).stat().st_size == 90_000

@@ -61,10 +61,10 @@ SECTIONS = {
         "demo": "Present incidents to an audience.",
         "matrix": "Test an incident's mitigations one at a time.",
         "meta": "Run variations of an incident and check their verdicts.",
-        "verify": "Recheck a finished incident run from its records.",
+        "verify": "Verify a finished incident run against its records.",
     },
     "On-call drills": {
-        "drill": "Get paged, diagnose and mitigate an incident, and get a score.",
+        "drill": "Practice on-call response to an incident and get a score.",
         "drills": "List past drills and the incidents due for practice.",
     },
     "Simulation and debugging": {
@@ -125,7 +125,7 @@ class LazyCommandGroup(click.Group):
         from cluster.commands.words import did_you_mean
 
         if args and args[0] == "test" and not ctx.resilient_parsing:
-            raise UsageError("the tests are available only in a checkout: run ./faultline test there")
+            raise UsageError("the tests require a source checkout: run ./faultline test in one")
         if args and args[0] not in self.HELP and not ctx.resilient_parsing:
             raise UsageError(f"unknown command {args[0]!r}{did_you_mean(args[0], self.HELP)} (see faultline --help)")
         return super().resolve_command(ctx, args)

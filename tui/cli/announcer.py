@@ -35,7 +35,7 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
             lines.append(_describe_result(event))
         elif isinstance(event, TuningChanged) and event.by != client_name:
             action = "changed" if event.cause == "tune" else "reverted"
-            lines.append(f"Tuning {action} by {event.by}. The values are now: {event.tuning.describe()}.")
+            lines.append(f"Gossip settings {action} by {event.by}. The values are now: {event.tuning.describe()}.")
     return [plain(line) for line in lines if line]
 
 

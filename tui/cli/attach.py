@@ -19,16 +19,16 @@ from cluster.core.errors import EnvironmentFailed, UsageError
     "--end",
     "stop",
     is_flag=True,
-    help="Stop the lab, such as one started with --keep, instead of attaching.",
+    help="Stop the lab instead of attaching to it.",
 )
 @click.option("--lines", is_flag=True, help="Plain-text interface for screen readers and braille displays.")
-@click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_only: bool) -> int:
     """Attach to a running lab.
 
-    RUN is the lab's name or number. It can be omitted if only one lab is running; otherwise the running labs are
-    listed.
+    RUN is the lab's name or number. You can omit RUN if only one lab is running. If you omit it while several labs
+    are running, they are listed.
     """
     from cluster.processes.rundir import base_dir, find, other_bases, running
     from tui.cli.dashboard import is_dumb_terminal, require_terminal, run_attached, stop_lab
@@ -36,7 +36,7 @@ def command(run: str, observe: bool, stop: bool, lines: bool, theme: str, ascii_
     base = base_dir()
     others = [*other_bases(base)]
     if not run and len(labs := running(base, others)) > 1:
-        advice = "pass a lab's name with --stop" if stop else "choose one, as in `faultline attach 1`"
+        advice = "pass a lab's name with --stop" if stop else "choose one, for example `faultline attach 1`"
         raise UsageError("\n".join((f"several labs are running; {advice}:", *asyncio.run(_list_labs(labs)))))
     run_dir = find(base, run, others, numbered=not stop)
     if stop:

@@ -86,7 +86,7 @@ the verdict is "unknown" and the report suggests a value for --initial: a number
 (--initial '"a"'), or nil for an absent key.
 
 \b
-Exit codes (with several histories, 1 takes precedence, then 2, then 3):
+Exit codes (with several histories, the order of precedence is 1, 2, 3):
   0  linearizable
   1  not linearizable
   2  malformed history
@@ -113,18 +113,18 @@ Exit codes (with several histories, 1 takes precedence, then 2, then 3):
     type=click.IntRange(1, 100_000_000),
     default=STEPS_MAX,
     show_default=True,
-    help="Search step limit (300 bytes of memory per step). At the limit, the verdict is unknown.",
+    help="Maximum search steps (each uses 300 bytes of memory). If the limit is reached, the verdict is unknown.",
 )
 @click.option(
     "--initial",
     metavar="VALUE",
-    help="Initial value of every key: 0, '\"text\"' or nil.  [default: unknown]",
+    help="Initial value of every key, such as 0, '\"text\"' or nil.  [default: unknown]",
 )
 @click.option(
     "--json",
     "as_json",
     is_flag=True,
-    help="Print the report as JSON. Several histories give one document with `verdict` and `histories`.",
+    help="Print the report as JSON. Multiple histories are combined in one document under `histories`.",
 )
 def command(
     histories: tuple[str, ...], model: str | None, name: str | None, steps: int, initial: str | None, as_json: bool

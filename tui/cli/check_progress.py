@@ -39,7 +39,7 @@ class Progress:
                 self._report(f"{count:,} records read")
             yield entry
         if count > _RECORDS_PER_CHECK:
-            self._report(f"{count:,} records read, sorting")
+            self._report(f"sorting {count:,} records")
 
     def checker_callback(self, operations: int) -> Callable[[int, int], None]:
         """Return the checker's progress callback, which takes the operations checked and the search steps so far."""

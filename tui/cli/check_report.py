@@ -135,7 +135,7 @@ def _describe_reason(reason: Reason) -> str:
         return f"it needs the initial value {value}, but {other} needs the initial value {other_value}"
     if reason.kind == OVERWRITTEN:
         new = "a delete" if operation.value is None else format_value(operation.value)
-        return f"{new} had replaced {value} before this operation started (line {operation.line})"
+        return f"{value} was overwritten by {new} (line {operation.line}) before this operation started"
     writer = f"{value} was written only by process {operation.process}"
     if reason.kind == FAILED:
         return f"{writer}, and that {operation.name} was reported as failed (line {operation.line})"
@@ -154,7 +154,7 @@ def _undecided_lines(operations: Operations, result: HistoryResult, width: int) 
     if len(others) > _UNDECIDED_SHOWN:
         lines.append(f"undecided: {len(others) - _UNDECIDED_SHOWN} more keys")
     if not operations.completed:
-        lines.append("no operation returned ok: the history proves nothing")
+        lines.append("the history cannot be checked because no operation succeeded")
     if result.first_values:
         lines += _initial_value_lines(result.first_values, len(operations.by_key), width)
     return lines
@@ -167,7 +167,7 @@ def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int,
         which = f"key {key}" if key else "the register"
         lines += wrap_to_width(
             f"the verdict for {which} depends on its unknown initial value: "
-            f"linearizable if that value was {format_alternatives(values)}",
+            f"the history is linearizable if that value was {format_alternatives(values)}",
             width,
         )
     if len(values_by_key) > _UNDECIDED_SHOWN:

@@ -13,8 +13,8 @@ from tui.cli.exits import GOOD
 EPILOG = """\b
 Examples:
   faultline compile                  compile once (about a minute)
-  faultline compile --remove         go back to the Python sources
-  FAULTLINE_NATIVE=0 faultline sim   use the sources for one command
+  faultline compile --remove         remove the compiled modules
+  FAULTLINE_NATIVE=0 faultline sim   run one command uncompiled
 """
 
 
@@ -24,8 +24,9 @@ Examples:
 def command(remove_modules: bool, as_json: bool) -> int:
     """Compile the protocol state machines, the simulator and the checker.
 
-    Compiling is optional and roughly halves simulation time. The compiled modules are used only after test seeds give
-    identical results with and without them. If the sources change, faultline runs from source until you compile again.
+    Compiling is optional and roughly halves simulation time. The compiled modules are used only if test
+    simulations give the same results as the Python sources. If the sources change, faultline runs from source until you
+    compile again.
 
     Requires a C compiler and the Python headers. If faultline was installed as a package, it also requires the
     'native' extra.

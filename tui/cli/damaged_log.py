@@ -10,7 +10,7 @@ def describe_log_damage(damage: Sequence[str], last: int, last_seen: int) -> lis
 
     `last` is the last log index that was kept, and `last_seen` the highest index found anywhere in the damaged log.
     """
-    lines = [f"log damaged; discarded everything from: {location}" for location in damage]
+    lines = [f"log damaged; discarded all records from this point on: {location}" for location in damage]
     if last_seen > last:
         lines.append(f"entries {last + 1} to {last_seen} are lost, and possibly later ones")
     elif damage:

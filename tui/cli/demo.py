@@ -63,12 +63,14 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 )
 @click.option("--at", type=click.IntRange(1), default=1, metavar="N", help="Start at the Nth incident of the playlist.")
 @click.option(
-    "--rehearse", is_flag=True, help="Run and record each incident without the UI, and report which are ready."
+    "--rehearse",
+    is_flag=True,
+    help="Run and record each incident without the UI, and report which incidents are ready to present.",
 )
 @click.option(
     "--recorded", is_flag=True, help="Replay recorded runs (see --rehearse) instead of running the incidents."
 )
-@click.option("--theme", default="", help="Color theme: a Textual theme, deuteranopia or tritanopia.")
+@click.option("--theme", default="", help="Color theme: deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
 @RUNS_OPTION
 def command(
@@ -93,7 +95,7 @@ def command(
 
     slugs, incident_duration_s = build_playlist(only, minutes)
     if at > len(slugs):
-        raise UsageError(f"--at {at}: expected 1 to {len(slugs)}, the length of the playlist")
+        raise UsageError(f"--at {at} is out of range: the playlist ends at position {len(slugs)}")
     if listing:
         _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
         return GOOD

@@ -45,16 +45,17 @@ _STDIN_DESCRIPTOR = 0
 
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer root causes."
 _JOIN_HELP = (
-    "Join a drill that is running in another terminal. With `--join instructor SLUG`, wait for a trainee, who will not "
-    "see the incident's name. Without a role, join a waiting instructor, or resume a drill within ten minutes of a "
-    "disconnect."
+    "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee and hides the "
+    "incident's name from the trainee. `--join` without a role joins a waiting instructor, or resumes a drill that "
+    "was disconnected in the last ten minutes."
 )
 
 EPILOG = """\
 A service processes a batch of work every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy and
 set the baseline. The incident then affects every batch until you mitigate it.
 
-In a terminal you respond from the on-call console (or a text prompt, with --lines). A script responds automatically:
+In a terminal you respond from the on-call console (or a text prompt, with --lines). To automate the response, use
+--script:
 
 \b
   at 6 ack                     acknowledge, 6 s after the page
@@ -78,7 +79,9 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 )
 @click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVEL_HELP)
 @click.option(
-    "--batches", type=click.IntRange(1, 100), help="Maximum number of batches.  [default: 16, 24 or 30, by level]"
+    "--batches",
+    type=click.IntRange(1, 100),
+    help="Maximum number of workload batches.  [default: 16, 24 or 30, depending on --level]",
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option(
@@ -111,8 +114,8 @@ def command(
 ) -> int:
     """Practice on-call response to an incident and get a score.
 
-    You are paged, investigate, mitigate and resolve. Without SLUG, the incident is not revealed until the debrief: it
-    is one that is due for practice or that you have not tried yet.
+    After you are paged, you investigate, mitigate and resolve the incident. Without SLUG, the drill uses an incident
+    that is due for practice or that you have not tried yet, and hides its name until the debrief.
     """
     from scenarios.drill.factory import plan_drill
     from scenarios.drill.history import ClaimedCheckpoint
@@ -157,7 +160,7 @@ def command(
     if slug:
         urls, scale = probe_backends(backends, spec, map(spec.variant_settings, ("broken", "canonical")), scale)
     elif backends:
-        raise UsageError("--backend requires an incident: give its SLUG")
+        raise UsageError("--backend requires the SLUG of an incident")
     scale = scale or (1.0 if lab else float(measure_scale(spec.scenario.core_share)))  # lab drills are not scaled
     options = DrillOptions(
         spec, level, batches or 0, seed, scale, urls, runs_path, drills_home(), effects_home(), blind, resumed
@@ -182,7 +185,7 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
             )
     actions = parse_drill_script(text, name, spec, plan.choices)
     if not actions:
-        print_progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
+        print_progress(f"warning: {name}: the drill script has no commands, so no actions will be taken")
     return actions
 
 
@@ -311,7 +314,7 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
     if interactive:
         session.interactive = True
         print(wrap_labelled(f"Service objective: {spec.report.task}."))
-        print("You are on call. Study the baseline until you are paged.")
+        print("You are on call. Review the baseline metrics while you wait for a page.")
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
         if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
             for alert in session.alerts[-1:]:

@@ -63,7 +63,7 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
     remote_hint = f"On another machine:\n  faultline drill --seed {seed}{options}"
     local_hint = (
-        "Waiting for a trainee, who will not see the incident's name.\nIn another terminal:\n  faultline drill --join"
+        "Waiting for a trainee. The incident's name will be hidden.\nIn another terminal:\n  faultline drill --join"
     )
     print(with_launcher_name(f"{local_hint}\n{remote_hint}"), flush=True)
     earlier = {*list_running_drills()}

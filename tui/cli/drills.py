@@ -139,9 +139,9 @@ def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
 
 def _nothing_due_text(when: dict[str, float]) -> str:
     if not when:
-        return "Nothing is due. Start your first drill with `faultline drill`."
+        return "No drills are due. Start your first drill with `faultline drill`."
     slug = min(when, key=lambda slug: when[slug])
-    return f"Nothing is due. Next: {slug} on {_day(when[slug])}. Run `faultline drill` to try a new incident."
+    return f"No drills are due. The next is {slug} on {_day(when[slug])}. Run `faultline drill` to try a new incident."
 
 
 def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
@@ -196,7 +196,9 @@ def _footnote(drills: Iterable[SavedDrill]) -> list[str]:
 def _interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
     if all(drill.ended for drill in drills):
         return []
-    return ["interrupted: the terminal or host was lost; `faultline drills --score` shows the partial score"]
+    return [
+        "interrupted: the terminal closed or the host went down; `faultline drills --score` shows the partial score"
+    ]
 
 
 def _recovered(drill: SavedDrill) -> str:

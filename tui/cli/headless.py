@@ -48,7 +48,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     document["set"] = dict(spec.tuning)
     if run.is_kept:
         document["kept"] = run.lab
-        print_error(f"the lab is still running: faultline attach {run.lab} (to stop it: attach --stop {run.lab})", GOOD)
+        print_error(f"the lab is still running; to attach: faultline attach {run.lab} (add --stop to stop it)", GOOD)
     failure = run.why_failed()
     verdict = run.derive_verdict()
     if failure:

@@ -45,12 +45,14 @@ SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incid
 SLUG_ARGUMENT = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
 OPTIONAL_SLUG_ARGUMENT = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # "" if omitted
 JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-_RUNS_HELP = "Directory for run records. Old runs are deleted beyond 200 runs or 1 GiB, unless they are in use."
+_RUNS_HELP = (
+    "Directory for run records. When it exceeds 200 runs or 1 GiB, the oldest runs that are not in use are deleted."
+)
 RUNS_OPTION = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
 _BACKENDS_HELP = (
-    "Use an external server: redis=redis://USER:PASSWORD@HOST:PORT/0, mqtt=mqtt://…, "
-    "kv=etcd://HOST:PORT,HOST:PORT. For TLS: rediss://, mqtts://, "
-    "etcds://…?cacert=FILE&cert=FILE&key=FILE. kv=etcd starts the locally installed etcd."
+    "Use an external server, such as redis=redis://USER:PASSWORD@HOST:PORT/0, mqtt=mqtt://… or "
+    "kv=etcd://HOST:PORT,HOST:PORT. For TLS, use rediss://, mqtts:// or "
+    "etcds://…?cacert=FILE&cert=FILE&key=FILE. To start the locally installed etcd, use kv=etcd."
 )
 _OPTIONS = (
     click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="Workload seed.  [default: random]"),
@@ -125,7 +127,7 @@ def probe_backends(
     usable = probe_external_servers(spec, checked, runs, scale) if checked else scale
     if usable != scale:
         print_progress(
-            f"{spec.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {usable:g}"
+            f"{spec.slug}: etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {usable:g}"
         )
     return checked, usable
 

@@ -44,17 +44,18 @@ from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, has_job_control
 
 POLL_INTERVAL_S = 0.1
 WELCOME = (
-    "Type a command and press enter. Type help to list the commands, or enter an empty line for the cluster status."
+    "Type a command and press enter. Type 'help' to list the commands, or enter an empty line for the cluster status."
 )
 # The words that the client handles itself: word -> (function that builds the output, description for the help).
 QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
-    "": (plain_text.describe_status, "the cluster status. You can also type status"),
+    "": (plain_text.describe_status, "the cluster status. You can also type 'status'"),
     "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
-    "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as n2"),
-    "faults": (plain_text.faults, "the active faults and their numbers"),
+    "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as 'n2'"),
+    "faults": (plain_text.faults, "the active faults and their IDs"),
     "phi": (
         plain_text.describe_phi_chart,
-        "when each failure detector convicts a silent node. To select the nodes, type phi PEER or phi PEER by OBSERVER",
+        "when each failure detector would mark an unresponsive node as down. "
+        "To select the nodes, type 'phi PEER' or 'phi PEER by OBSERVER'",
     ),
     "events": (plain_text.describe_events, "the most recent events"),
 }
@@ -125,7 +126,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     )
     if session.run_dir.exists():
         name = session.run_dir.name
-        print_line(f"Lab {name} is still running. Run faultline attach {name} to attach, or add --stop to stop it.")
+        print_line(f"Lab {name} is still running. Run 'faultline attach {name}' to attach, or add --stop to stop it.")
     return client.exit_code()
 
 
@@ -241,9 +242,9 @@ class LineClient:
         except UsageError as error:
             verb = verb_at(text)
             more = (
-                f" Type help {verb.name} for usage."
+                f" Type 'help {verb.name}' for usage."
                 if verb is not None and not self.store.ui.observer
-                else " Type help to list commands."
+                else " Type 'help' to list commands."
             )
             # A column number is useless when spoken.
             problem = error.problem if isinstance(error, ParseError) else str(error)
@@ -255,7 +256,7 @@ class LineClient:
             return
         self._command_to_confirm = command
         print_line(plain_text.plain(command.sentence))
-        print_line(f"Type {command.typed or 'yes'} to confirm, or enter an empty line to cancel.")
+        print_line(f"Type '{command.typed or 'yes'}' to confirm, or enter an empty line to cancel.")
 
     def _enqueue(self, text: str) -> None:
         self._pending_count += 1
@@ -300,7 +301,7 @@ class LineClient:
         self._confirming_quit = True
         print_line(
             plain_text.plain(
-                f"{stop_warning} Type quit again to confirm, or type keep to leave the lab running after you quit."
+                f"{stop_warning} Type 'quit' again to confirm, or 'keep' to leave the lab running after you quit."
             )
         )
 
@@ -336,12 +337,12 @@ def _help(topic: str) -> list[str]:
         return [
             *query_help,
             f"Commands: {verbs}.",
-            "For help on a command, type help and its name, such as help partition.",
-            "Type quit to exit.",
+            "For help on a command, type 'help COMMAND', for example 'help partition'.",
+            "Type 'quit' to exit.",
         ]
     verb = verb_at(topic)
     if verb is None:
-        return [f"Unknown command {topic}. Type help to list commands."]
+        return [f"Unknown command '{topic}'. Type 'help' to list commands."]
     named = [
         f", with a {name}"
         for symbol, name in (("|", "vertical bar"), (">", "greater-than sign"))

@@ -47,7 +47,7 @@ Examples:
   faultline live -n 7 --profile lan
   faultline live --record run.flt --script faults.txt
   faultline live --headless --json --script - <<< 'at 3 crash leader'
-  faultline live --break ack_before_fsync   inject a bug; watch the checks
+  faultline live --break ack_before_fsync   inject a protocol bug
   faultline live --set detector=timeout --set timeout=2s
 
 A script has one command per line. Time 0 is when all nodes are up and a leader is elected:
@@ -56,7 +56,7 @@ A script has one command per line. Time 0 is when all nodes are up and a leader 
   at 3.0 pause leader 2s
   at 6   partition leader,followers.1 | rest for 3s
   at 6   expect leader within 2s   # exit code 1 if not met
-  every 5s pause any 1s            # until the run ends, or `heal`
+  every 5s pause any 1s            # until `heal` or the end of the run
 
 \b
 Commands (the same as on the dashboard's command line):
@@ -71,13 +71,13 @@ Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and o
 `heal` ends all faults.
 
 `tune` changes gossip and failure detection on running nodes, and `--set` does so at startup. `undo` and `reset` revert
-a tuning; `heal` does not. `set` affects only nodes that start later. Fields for `tune` and `--set`:
+these changes; `heal` does not. `set` affects only nodes that start later. Fields for `tune` and `--set`:
 
 \b
 {_format_tunable_fields()}
 
-The report lists the outcome of every line, and every unexpected process exit with its cause. A node that crashes on
-its own is a violation; a process killed from outside does not change the verdict.
+The report lists the outcome of every line, and every unexpected process exit with its cause. An unexpected node
+crash counts as a violation. A process that is killed externally does not affect the verdict.
 
 \b
 Exit codes:
@@ -97,7 +97,10 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 
 @click.command("live", epilog=EPILOG)
 @click.option(
-    "-n", "--nodes", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5, or the nodes in --data]"
+    "-n",
+    "--nodes",
+    type=click.IntRange(1, NODES_MAX),
+    help="Number of nodes.  [default: 5, or the number stored in --data]",
 )
 @click.option("--voters", type=click.IntRange(1, NODES_MAX), help="Number of voting nodes.  [default: min(nodes, 5)]")
 @click.option(
@@ -128,9 +131,12 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 @set_option
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option("--messages", is_flag=True, help="Also record messages between nodes, for `faultline debug`.")
-@click.option("--script", type=click.Path(), default="", help="Run a script of timed commands; - reads standard input.")
+@click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
 @click.option(
-    "--data", type=click.Path(file_okay=False), default="", help="Store node data here, and reuse it on the next start."
+    "--data",
+    type=click.Path(file_okay=False),
+    default="",
+    help="Directory for node data, which is reused on the next start.",
 )
 @click.option(
     "--damaged", is_flag=True, help="Start from the readable part of damaged logs in --data, and report what is lost."
@@ -152,7 +158,7 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
     help="Length of a headless run.  [default: 10s, or until 3s after the script ends]",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
-@click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 def command(
     nodes: int | None,
@@ -281,7 +287,7 @@ def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
     last = max(steps, key=first_result_due_us, default=None)
     if last is not None and (last_us := first_result_due_us(last)) > for_us:
         what = f"a line at {last.at_us / SECOND:g} s" + (
-            f" that is checked until {last_us / SECOND:g} s" if last_us > last.at_us else ""
+            f" with a deadline at {last_us / SECOND:g} s" if last_us > last.at_us else ""
         )
         raise UsageError(f"the script has {what}, but the run ends at {for_us / SECOND:g} s: increase --for")
     return for_us

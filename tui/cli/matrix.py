@@ -45,8 +45,8 @@ def command(
 ) -> int:
     """Test an incident's mitigations one at a time.
 
-    Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. For some
-    incidents, it also runs every combination of the values of two related settings.
+    This command runs the broken variant, then one run per setting change, then the fixed variant, all with the same
+    seed. For some incidents, it also runs all value combinations of two related settings.
     """
     from scenarios.catalog import load_incident
     from scenarios.records.outcome import variant_name
@@ -115,7 +115,7 @@ def _measure_mitigations(
         if len(item.settings) == 1 and item.settings[0].partition("=")[0] in adjustable
     )
     unmitigated = e.measure_run(spec, (), rows[0].outcome)
-    print_progress(f"{spec.slug}: repeating the broken run to measure variation …")
+    print_progress(f"{spec.slug}: repeating the broken run to measure run-to-run variance …")
     repeats = [run_incident(options, first=False)]
     if repeats[0].violations.count != unmitigated.violations:
         repeats += [run_incident(options, first=False) for _ in range(2)]

@@ -34,8 +34,8 @@ def command(
 ) -> int:
     """Run an incident's metamorphic tests.
 
-    Each test runs the incident with different settings, and checks that the verdict is the one that the root cause
-    predicts.
+    Each test runs the incident with different settings, and checks that the verdict is consistent with the root
+    cause.
     """
     from scenarios.catalog import load_incident
     from scenarios.run.external_servers import why_unusable

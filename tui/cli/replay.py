@@ -20,17 +20,17 @@ if TYPE_CHECKING:
 
 @click.command("replay")
 @click.argument("file", type=click.Path())
-@click.option("--theme", default="", help="Color theme: a Textual theme, paper, deuteranopia or tritanopia.")
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @click.option("--chapters", is_flag=True, help="List the chapters (faults and other key events) and exit.")
 @click.option(
     "--lines", is_flag=True, help="Print the whole recording as plain text, for screen readers and braille displays."
 )
-@click.option("--json", "as_json", is_flag=True, help="With --chapters: print the list as JSON.")
+@click.option("--json", "as_json", is_flag=True, help="Print the chapter list as JSON. Requires --chapters.")
 def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool, as_json: bool) -> int:
     """Replay a recording, or a repro file saved by `sim`.
 
-    If FILE is the directory of an incident run, its final state is shown.
+    If FILE is the directory of an incident run, the final state of that run is shown.
 
     \b
     Keys:

@@ -29,7 +29,7 @@ from tui.cli.wrapping import wrap_report
 @click.option("--watch", is_flag=True, help="Show the run in the interactive dashboard.")
 @click.option("--lines", is_flag=True, help="Print events as plain text, for screen readers and braille displays.")
 @click.option(
-    "--theme", default="", help="Color theme for --watch: a Textual theme, paper, deuteranopia or tritanopia."
+    "--theme", default="", help="Color theme for --watch: paper, deuteranopia, tritanopia or any Textual theme."
 )
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols with --watch.")
 @click.option(
@@ -38,7 +38,7 @@ from tui.cli.wrapping import wrap_report
     type=click.Choice(["faults", "workload"], case_sensitive=False),
     help="Omit the faults or the workload. The expected verdict is then VACUOUS (nothing was tested).",
 )
-@click.option("--exact", is_flag=True, help="Use the exact durations of the incident's original report.")
+@click.option("--exact", is_flag=True, help="Use the exact timing from the original incident report.")
 @run_options
 def command(
     slug: str,
@@ -97,7 +97,7 @@ def command(
         return exit_code("ERROR")
     options = RunOptions(variant, settings, seed, scale, urls, without)
     for unused in options.backends.keys() - needed_backends(incident.spec.backends, resolved_settings).keys():
-        print_progress(f"{slug}: --backend {unused} is not used with these settings")
+        print_progress(f"{slug}: ignoring --backend {unused}: these settings do not use that backend")
     if watch:
         from tui.cli.watch import watch_run
 

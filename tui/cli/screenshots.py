@@ -46,7 +46,10 @@ NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DE
     "--only", "chosen", multiple=True, type=click.Choice(NAMES), help="Generate only this screenshot (repeatable)."
 )
 @click.option(
-    "--recordings", type=click.Path(file_okay=False), default="", help="Store recordings here, and reuse existing ones."
+    "--recordings",
+    type=click.Path(file_okay=False),
+    default="",
+    help="Directory for recordings. Existing recordings are reused.",
 )
 def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
     """Regenerate the screenshots from real cluster runs.
@@ -127,7 +130,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
         blind=True,
     )
     drill = DrillRun(options)
-    _print_progress(f"running a drill of {shot.slug} until it pages")
+    _print_progress(f"running the {shot.slug} drill until an alert fires")
     screenshot = None
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(drill.run())
@@ -140,7 +143,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
             )
         await drill.close()
     if screenshot is None:
-        raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")
+        raise EnvironmentFailed(f"no alert fired in the {shot.slug} drill: retry when the host is idle")
     write(screenshot.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 
@@ -172,7 +175,7 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     await incident_runs.load_catalog()
     await incident_runs.select_and_load(shot.slug)
     if incident_runs.view.runs.keys() != set(SIDES):
-        _print_progress(f"running {shot.slug}, broken and fixed")
+        _print_progress(f"running the broken and fixed variants of {shot.slug}")
         await incident_runs.run(shot.slug, SIDES)
     verdicts = [
         run_view.outcome.verdict if run_view.outcome is not None else ""
@@ -180,7 +183,7 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
     ]
     if verdicts != ["FAIL", "PASS"]:
         raise EnvironmentFailed(
-            f"the runs of {shot.slug} ended {' and '.join(verdicts)}, not FAIL and PASS ({runs}): run them again"
+            f"{shot.slug}: expected verdicts FAIL and PASS, got {' and '.join(verdicts)} (see {runs}); try again"
         )
     return incident_runs.view
 
@@ -198,9 +201,9 @@ def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, Cluste
             return views
         if not attempts_left:
             raise EnvironmentFailed(
-                f"run {run.name} never reached the state needed for {missing} ({path}): record it again"
+                f"run {run.name} never reached the state needed for screenshot {missing} ({path}): record it again"
             )
-        _print_progress(f"the run did not reach the state needed for {missing}; recording again")
+        _print_progress(f"the run did not reach the state needed for screenshot {missing}; recording again")
         path.unlink()
 
 

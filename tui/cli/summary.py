@@ -15,7 +15,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
 from tui.modes.lab.panes.plain_text import plain
 
-_TIME_ORIGINS = "counted from lab start; script times count from the first leader"
+_TIME_ORIGINS = "measured from lab start; script times from the first leader election"
 
 
 def format_exit_summary(view: ClusterView) -> str:
@@ -29,7 +29,7 @@ def format_exit_summary(view: ClusterView) -> str:
         _format_count(view.leader_terms_total, "leader term"),
     ]
     if view.ops is not None:
-        parts.append(f"{view.ops.ok} of {view.ops.invoked} operations ok")
+        parts.append(f"{view.ops.ok} of {view.ops.invoked} operations succeeded")
     states = [check.state for check in view.lights.values()]
     if view.exits:
         more = f" (and {len(view.exits) - 1} more)" if len(view.exits) > 1 else ""
@@ -138,7 +138,7 @@ def _detections(period: Mapping[str, Any]) -> str:
     count = _format_count(period["detections"], "correct suspicion")
     if not period["detections"]:
         return count
-    return f"{count}, detection time mean {_ms(period['detection_mean_ms'])}, max {_ms(period['detection_max_ms'])}"
+    return f"{count}, mean detection time {_ms(period['detection_mean_ms'])}, max {_ms(period['detection_max_ms'])}"
 
 
 def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:

@@ -14,7 +14,7 @@ from tui.cli.wrapping import wrap_report
 @click.argument("run_dir", type=click.Path(path_type=Path))
 @JSON_OPTION
 def command(run_dir: Path, as_json: bool) -> int:
-    """Recheck a finished incident run from its raw records.
+    """Verify a finished incident run against its raw records.
 
     The verdict is ERROR if a record was changed, removed or reordered.
     """

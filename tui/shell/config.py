@@ -217,7 +217,7 @@ def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, ob
                 return {}, [*complaints, f"{path}:{error.line}: {error.reason}; ignoring the file"]
             number = error.line
             line = lines[number - 1]
-            expected = f'expected NAME = "VALUE", once per setting{look_alike_hint(line)}'
+            expected = f'expected one NAME = "VALUE" line per setting{look_alike_hint(line)}'
             complaints.append(f"{path}:{number}: cannot parse {line.strip()[:60]!r}: {expected}")
             lines[number - 1] = ""
 

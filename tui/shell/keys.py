@@ -33,7 +33,7 @@ ACTIONS = (
         shown="↑ J",
         group="target",
         label="Up",
-        about="Select the previous row. Outside the lab, k also works.",
+        about="Select the previous row. Except on lab screens, you can also press k.",
     ),
     Action(
         name="down",
@@ -108,7 +108,7 @@ ACTIONS = (
         shown="y",
         group="tool",
         label="Copy",
-        about="Copy the selected row in full: an event, a violation with its records, or a fault as a command.",
+        about="Copy the selected row in full. A violation includes its records. A fault is copied as a command.",
         keywords="copy a row to the clipboard",
     ),
     Action(
@@ -138,7 +138,7 @@ ACTIONS = (
         shown="B",
         group="tool",
         label="Present",
-        about="Toggle presentation mode, which shows one pane and recent keys, and hides private details.",
+        about="Toggle presentation mode, which shows one pane and recent key presses, and hides private details.",
         keywords="present to an audience",
     ),
     Action(
@@ -148,7 +148,7 @@ ACTIONS = (
         shown="ctrl+z",
         group="tool",
         label="Suspend",
-        about="Suspend the dashboard and go to the shell. The lab keeps running; `fg` returns.",
+        about="Suspend the dashboard and go to the shell. The lab keeps running. Run `fg` to return.",
         keywords="go to the shell",
     ),
     Action(
@@ -158,7 +158,7 @@ ACTIONS = (
         shown="ctrl+p",
         group="tool",
         label="Palette",
-        about="Open the command palette, which finds any action by name.",
+        about="Open the command palette to search for an action by name.",
     ),
     Action(
         name="help",
@@ -185,7 +185,7 @@ ACTIONS = (
         shown="q",
         group="tool",
         label="Quit",
-        about="Quit. If a lab or run would stop, press q again to confirm.",
+        about="Quit. If quitting would stop a lab or run, press q again to confirm.",
         keywords="exit",
     ),
 )

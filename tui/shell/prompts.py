@@ -18,7 +18,7 @@ from tui.state import PreviewLine, Prompt, hints
 # Handles a key in an open prompt: (prompt, key name, typed character). `tui.shell.keyboard` handles escape itself.
 PromptHandler = Callable[[Prompt, str, str], None]
 
-FILTER_HINT = "Filter events and nodes by text. enter applies, esc clears."
+FILTER_HINT = "Filter events and nodes by text. Press enter to apply or esc to clear."
 
 # Commands that the shell runs itself, in every mode.
 SHELL_COMMANDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit")

@@ -146,7 +146,7 @@ def _toggle(ui: UiState, action: FlagToggled) -> UiState:
             return replace(ui, presenting=not ui.presenting, pressed=())
         case "armed":
             return replace(ui, armed=not ui.armed)
-    raise AssertionError(f"no such switch: {action.what}")
+    raise AssertionError(f"unknown UI flag: {action.what}")
 
 
 def _scrolled(ui: UiState, action: Scrolled) -> UiState:

@@ -57,7 +57,8 @@ class Clipboard:
             self._dashboard.say(f"sent {describe_length(text)} to the terminal's clipboard (unconfirmed){saved}")
         else:
             self._dashboard.say(
-                f"too large for the terminal's clipboard: {describe_length(text)}{saved}", bad=not saved_path
+                f"cannot copy {describe_length(text)}: too large for the terminal's clipboard{saved}",
+                bad=not saved_path,
             )
 
     async def _send_to_clipboard_command(self, command: str, text: str) -> None:

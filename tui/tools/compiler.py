@@ -84,7 +84,7 @@ def compile_modules(on_progress: Progress) -> BuildResult:
     with _build_folder(target) as build_dir:
         on_progress("preparing the compiler ...")
         tools = _compiler_python(target.with_name("tools"))
-        on_progress(f"compiling {len(native.MODULES)} modules, about a minute ...")
+        on_progress(f"compiling {len(native.MODULES)} modules (takes about a minute) ...")
         _compile(tools, build_dir)
         output = build_dir / "output"
         _collect_compiled_files(build_dir / "copy", output)

@@ -63,7 +63,7 @@ def test_report_compares_suspicions_before_and_after_a_tuning():
     assert times == [(None, None), (800, 1_000)]
     text = format_report(document)
     assert "2 false suspicions in 10.0 s (12.0 per minute)" in text
-    assert "detection time mean 800 ms, max 1000 ms" in text
+    assert "mean detection time 800 ms, max 1000 ms" in text
     assert "tuning" not in format_report(report_of())
 
 

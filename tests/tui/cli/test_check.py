@@ -112,7 +112,7 @@ def test_unknown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_an_empty_history_proves_nothing(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(tmp_path, "") == 3
-    assert "no operation returned ok" in capsys.readouterr().out
+    assert "no operation succeeded" in capsys.readouterr().out
 
 
 def test_the_same_verdict_in_three_formats(tmp_path: Path) -> None:
@@ -329,7 +329,7 @@ def test_report_suggests_a_consistent_initial_value(tmp_path: Path, capsys: pyte
     assert check(tmp_path, history) == 3
     out = " ".join(capsys.readouterr().out.split())
     assert "UNKNOWN" in out
-    assert 'unknown initial value: linearizable if that value was "a b"' in out
+    assert 'unknown initial value: the history is linearizable if that value was "a b"' in out
     assert """`--initial '"a b"'`""" in out
     assert check(tmp_path, history, "--json") == 3
     document = json.loads(capsys.readouterr().out)

@@ -42,7 +42,7 @@ def test_playlist_fits_the_time_limit(minutes: int) -> None:
 
 def test_start_position_beyond_the_playlist_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--at", "3", "--only", "2,4"]) == USAGE
-    assert "--at 3: expected 1 to 2" in capsys.readouterr().err
+    assert "--at 3 is out of range: the playlist ends at position 2" in capsys.readouterr().err
 
 
 def test_unknown_incident_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:

@@ -82,7 +82,7 @@ def test_next_due_date_is_shown_when_nothing_is_due(home: Path, capsys: pytest.C
     assert "your first drill" in capsys.readouterr().out
     save(home, ago(0))
     run(["drills", "--due"])
-    assert "Next: stale-lock-holder on " in capsys.readouterr().out
+    assert "The next is stale-lock-holder on " in capsys.readouterr().out
 
 
 def test_history_has_one_row_per_drill_in_a_narrow_terminal(

@@ -50,7 +50,7 @@ async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
     assert session.submitted == []
     assert (
         f"{check_command('disk all hang', build_roster(seat.store.view)).sentence.rpartition('. ')[2]}\n"
-        "Type yes to confirm" in capsys.readouterr().out
+        "Type 'yes' to confirm" in capsys.readouterr().out
     )
     await given(seat, "disk all hang", "yes")
     assert session.submitted == ["disk n1,n2,n3,n4,n5 hang"]
@@ -91,7 +91,7 @@ async def test_observer_can_query_but_not_send_commands(capsys: pytest.CaptureFi
     await given(seat, "crash n1", "n3")
     assert session.submitted == []
     assert capsys.readouterr().out.splitlines() == [
-        "Error: this client is a read-only observer. Type help to list commands.",
+        "Error: this client is a read-only observer. Type 'help' to list commands.",
         "n3 is the leader in term 8 and has committed up to entry 1204.",
     ]
 

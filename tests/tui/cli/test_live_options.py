@@ -32,7 +32,7 @@ def test_script_line_after_the_end_of_the_run_is_a_usage_error() -> None:
 def test_run_must_cover_each_expectation_window() -> None:
     script = parse_script_lines("at 9 expect leader within 3s")
     assert live._run_length(None, script) == 15 * SECOND
-    with pytest.raises(UsageError, match="a line at 9 s that is checked until 12 s, but the run ends at 10 s"):
+    with pytest.raises(UsageError, match="a line at 9 s with a deadline at 12 s, but the run ends at 10 s"):
         live._run_length(10 * SECOND, script)
 
 

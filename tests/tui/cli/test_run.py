@@ -63,9 +63,9 @@ def test_unused_backend_is_reported(
     )
     background_view = ["--backend", f"redis=redis://127.0.0.1:{refused_port}/0", "--runs", str(tmp_path)]
     run(["run", "stale-lock-holder", "--variant", "canonical", *background_view])
-    assert "--backend redis is not used" in capsys.readouterr().err
+    assert "ignoring --backend redis" in capsys.readouterr().err
     run(["run", "stale-lock-holder", *background_view])
-    assert "is not used" not in capsys.readouterr().err
+    assert "ignoring --backend" not in capsys.readouterr().err
     assert len(asked) == 2
 
 

@@ -40,7 +40,7 @@ def test_recording_without_the_required_state_is_an_error(tmp_path: Path, capsys
         str(tmp_path / "out"),
     ]
     assert run(arguments) == ENVIRONMENT
-    assert "run faults never reached the state needed for faults (" in capsys.readouterr().err
+    assert "run faults never reached the state needed for screenshot faults (" in capsys.readouterr().err
     assert list((tmp_path / "out").iterdir()) == []
 
 

@@ -67,7 +67,7 @@ def test_reading_one_setting_does_not_import_textual(tmp_path: Path) -> None:
         ("glyphs = ascii", "cannot parse 'glyphs = ascii'"),
         ('glyphs = "ascii', "cannot parse 'glyphs = \"ascii'"),
         ('glyphs = """ascii', "cannot parse"),
-        ('quit = "ask"', 'expected NAME = "VALUE", once per setting'),
+        ('quit = "ask"', 'expected one NAME = "VALUE" line per setting'),
         ("[live]", "unknown setting 'live'"),
     ],
 )

@@ -24,7 +24,7 @@ class Size(click.ParamType[tuple[int, int]]):
             return value
         found = re.fullmatch(r"([1-9]\d{1,2})x([1-9]\d{1,2})", str(value))
         if found is None:
-            self.fail(f"{value!r} is not a size such as 200x50", param, ctx)
+            self.fail(f"expected a size such as 200x50, got {value!r}", param, ctx)
         return int(found.group(1)), int(found.group(2))
 
 
@@ -38,7 +38,7 @@ class Numbers(click.ParamType[tuple[int, ...]]):
             return value
         parts = str(value).split(",")
         if not all(re.fullmatch(r"[1-9]\d{0,4}", part) for part in parts):
-            self.fail(f"{value!r} is not a list of numbers such as 1,16,64", param, ctx)
+            self.fail(f"expected a list of positive integers such as 1,16,64, got {value!r}", param, ctx)
         return tuple(int(part) for part in parts)
 
 
@@ -55,7 +55,7 @@ class ListOf(click.ParamType[tuple[Any, ...]]):
             return value
         parts = str(value).split(",")
         if len(parts) > LIST_ITEMS_MAX:
-            self.fail(f"a list has at most {LIST_ITEMS_MAX} values, not {len(parts)}", param, ctx)
+            self.fail(f"too many values: {len(parts)} (maximum {LIST_ITEMS_MAX})", param, ctx)
         return tuple(dict.fromkeys(self._item_type.convert(part.strip(), param, ctx) for part in parts))
 
 

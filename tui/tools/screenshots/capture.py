@@ -54,7 +54,7 @@ async def capture_dashboard(
         drill: The drill to show in the on-call console.
         debugged: A completed run to show in the debugger.
     """
-    session = session or IdleSession("this is a picture")
+    session = session or IdleSession("commands are disabled in screenshots")
     app = FaultlineApp(
         session, view, ui or UiState(), staging=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged)))
     )

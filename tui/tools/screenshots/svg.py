@@ -60,7 +60,7 @@ def require_package(name: str) -> ModuleType:
     try:
         return importlib.import_module(name)
     except (ImportError, OSError) as error:
-        remedy = "./faultline test installs them"
+        remedy = "to install them, run ./faultline test"
         if extras.install_method() != extras.CHECKOUT:
             remedy += " in a checkout"
         raise EnvironmentFailed(f"screenshots need the development packages ({name}: {error}): {remedy}") from error

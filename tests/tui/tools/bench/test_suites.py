@@ -62,10 +62,10 @@ def test_timed_out_key_is_recorded_as_its_timeout() -> None:
 
 def test_report_marks_missed_targets() -> None:
     met = {target.what: target.met for target in report().targets}
-    assert met["dashboard process on screen 1 live"] is False
-    assert met["all nodes up and a leader on screen, median"] is True
-    assert met["key to visible effect, all screen keys, p99"] is False
-    assert met["key to visible effect, all cluster keys, median"] is True
+    assert met["dashboard CPU usage on screen 1 live"] is False
+    assert met["median time until all nodes and a leader are shown"] is True
+    assert met["p99 input latency, all screen keys"] is False
+    assert met["median input latency, all cluster keys"] is True
 
 
 def test_held_key_has_higher_cpu_target_than_idle_screen() -> None:
@@ -74,9 +74,9 @@ def test_held_key_has_higher_cpu_target_than_idle_screen() -> None:
         5, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, {"time: row": [10.0, 200.0]}
     )
     met = {target.what: target.met for target in found.targets}
-    assert met["dashboard process on screen 4 time"] is False
-    assert met[f"dashboard process on screen {KEY_HELD}"] is True
-    assert met["key to visible effect, all time keys, p99"] is False
+    assert met["dashboard CPU usage on screen 4 time"] is False
+    assert met[f"dashboard CPU usage on screen {KEY_HELD}"] is True
+    assert met["p99 input latency, all time keys"] is False
 
 
 def test_report_has_json_and_text_forms() -> None:

@@ -43,7 +43,7 @@ def plot_tradeoff(results: Sequence[SettingResult]) -> list[str]:
     lines.append((indent + " " + "".join(f"{tick_ms:<{_TICK_COLUMNS}.0f}" for tick_ms in ticks_ms)).rstrip())
     lines.append(f"{indent} Median detection time, ms (log scale)")
     legend = ", ".join(f"{name[0]} {name}" for name in dict.fromkeys(result.detector for result in results))
-    lines.append(f"  {legend}, {_OVERLAP} several; uppercase: current")
+    lines.append(f"  {legend}, {_OVERLAP} overlapping points; uppercase: current setting")
     return lines
 
 

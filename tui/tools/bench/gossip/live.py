@@ -56,7 +56,7 @@ async def _apply_case(lab: BenchLab, case: Case) -> None:
     await lab.submit(f"tune fanout {case.fanout}")
     if case.loss:
         await lab.submit(f"loss all {write_percent(case.loss)}")
-    await lab.until(is_applied, "the new fan-out and message loss", _WITHIN_S)
+    await lab.until(is_applied, "the fan-out and message loss settings to take effect", _WITHIN_S)
 
 
 async def _run_trials(lab: BenchLab, case: Case, trials: int, interval_us: Micros, rng: random.Random) -> list[Spread]:

@@ -48,7 +48,7 @@ PARAMETERS: list[click.Parameter] = [
         type=click.IntRange(0, 10_000_000),
         default=0,
         metavar="N",
-        help="Also time `faultline check` on N operations on one key, with and without a corrupted read.",
+        help="Also time `faultline check` on a single-key history of N operations, with and without a corrupted read.",
     ),
 ]
 
@@ -99,7 +99,7 @@ def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
     document: dict[str, Any] = {"rounds": rounds, "histories": rows}
     if long:
         document["long"] = found = _measure_long_history(tell, long)
-        lines += [f"{long} operations on one key, {LONG_CLIENTS} clients, with `faultline check`:"]
+        lines += [f"`faultline check` on a single-key history ({long} operations, {LONG_CLIENTS} clients):"]
         lines += [
             f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
             for one in found

@@ -1,9 +1,9 @@
 """Dashboard startup time, CPU use and input latency.
 
 Runs a real lab in a pseudo-terminal and measures the time to the first frame, the first leader and the last node; the
-CPU use of every process on each screen; and the latency from a key press to its visible effect. "screen" keys only
-change the view. "cluster" keys inject a fault, whose effect returns as telemetry. "time" keys move through the message
-timeline of `debug --live` (five nodes or fewer).
+CPU use of every process on each screen; and the latency from a key press to its visible effect. Keys are reported in
+three groups: "screen" keys only change the view, "cluster" keys inject a fault and wait for its effect to be reported,
+and "time" keys move through the message timeline of `debug --live` (measured with five nodes or fewer).
 """
 
 from __future__ import annotations
@@ -38,14 +38,18 @@ PARAMETERS: list[click.Parameter] = [
         ["--for", "for_us"], type=Duration(), default="20s", show_default=True, help="CPU measurement time per screen."
     ),
     click.Option(
-        ["--starts"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of startups to time."
+        ["--starts"],
+        type=click.IntRange(1, 100),
+        default=5,
+        show_default=True,
+        help="Number of startup time measurements.",
     ),
     click.Option(
         ["--presses"],
         type=click.IntRange(0, 1_000),
         default=50,
         show_default=True,
-        help="Number of presses of each key.",
+        help="Number of times to press each key.",
     ),
 ]
 
@@ -101,7 +105,7 @@ def _start_dashboard(
     progress: Progress, number: int, nodes: int, voters: int, size: tuple[int, int]
 ) -> tuple[Pilot, StartupTimes]:
     """Start a dashboard in a pseudo-terminal. Return the `Pilot` that drives it, and its startup times."""
-    progress(f"start {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
+    progress(f"startup trial {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
     pilot = Pilot(nodes, voters, *size)
     return pilot, pilot.start()
 
@@ -115,7 +119,7 @@ def _measure_cpu(
     """Measure each screen's CPU use by role, in percent of a core, and its terminal output rate."""
     results: dict[str, dict[str, float]] = {}
     for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
-        progress(f"CPU on screen {digit} for {for_s:g} s")
+        progress(f"measuring CPU usage on screen {digit} for {for_s:g} s")
         if pilot.press(digit, _on_screen(digit)) is None:
             raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
         pilot.terminal.read_for(SETTLE_S)
@@ -241,17 +245,17 @@ def _targets(
 ) -> Iterator[Target]:
     few = nodes <= FEW_NODES
     if few:
-        yield Target("first leader on screen, median", LEADER_MS, start["leader_ms"].p50, "ms")
-    yield Target("all nodes up and a leader on screen, median", READY_MS, start["ready_ms"].p50, "ms")
+        yield Target("median time until a leader is shown", LEADER_MS, start["leader_ms"].p50, "ms")
+    yield Target("median time until all nodes and a leader are shown", READY_MS, start["ready_ms"].p50, "ms")
     limit = UI_CPU_PERCENT_FEW if few else UI_CPU_PERCENT_MANY
     for screen, by_role in cpu.items():
         if screen != "keys":
             yield Target(
-                f"dashboard process on screen {screen}",
+                f"dashboard CPU usage on screen {screen}",
                 UI_CPU_PERCENT_KEY_HELD if screen == KEY_HELD else limit,
                 by_role["front"],
                 "%",
             )
     for name in (name for name in latencies if name.startswith("all ")):
-        yield Target(f"key to visible effect, {name}, median", KEY_P50_MS, latencies[name].p50, "ms")
-        yield Target(f"key to visible effect, {name}, p99", KEY_P99_MS, latencies[name].p99, "ms")
+        yield Target(f"median input latency, {name}", KEY_P50_MS, latencies[name].p50, "ms")
+        yield Target(f"p99 input latency, {name}", KEY_P99_MS, latencies[name].p99, "ms")

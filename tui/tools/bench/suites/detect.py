@@ -1,4 +1,4 @@
-"""Failure detection: detection time against false positives, for each detector.
+"""Detection time versus false positives for each failure detector.
 
 Simulates a gossip cluster with the settings of a live lab of the same size, under each condition: crashes only, process
 pauses, packet loss and jitter. Evaluates every detector and threshold on the same heartbeats, and prints the `tune`
@@ -45,9 +45,19 @@ PARAMETERS: list[click.Parameter] = [
         show_default=True,
         help="The conditions to simulate.",
     ),
-    click.Option(["--loss"], type=LossRate(), default="30%", show_default=True, help="Message loss, for loss."),
-    click.Option(["--jitter"], type=Duration(), help="Longest message delay, for jitter. Default: 3 gossip intervals."),
-    click.Option(["--pause"], type=Duration(), help="Longest process pause, for pause. Default: 8 gossip intervals."),
+    click.Option(
+        ["--loss"], type=LossRate(), default="30%", show_default=True, help="Message loss rate in the `loss` condition."
+    ),
+    click.Option(
+        ["--jitter"],
+        type=Duration(),
+        help="Maximum message delay in the `jitter` condition.  [default: 3 gossip intervals]",
+    ),
+    click.Option(
+        ["--pause"],
+        type=Duration(),
+        help="Maximum process pause in the `pause` condition.  [default: 8 gossip intervals]",
+    ),
     click.Option(
         ["--thresholds"],
         type=ListOf(DecimalNumber(_THRESHOLD.minimum, _THRESHOLD.maximum)),
@@ -56,7 +66,9 @@ PARAMETERS: list[click.Parameter] = [
         help="The φ thresholds to evaluate.",
     ),
     click.Option(
-        ["--for", "duration_us"], type=Duration(), help="Simulated time per condition. Default: less for more nodes."
+        ["--for", "duration_us"],
+        type=Duration(),
+        help="Simulated time per condition.  [default: depends on the cluster size]",
     ),
     click.Option(
         ["--profile"], type=click.Choice(sorted(PROFILES)), default="demo", show_default=True, help="Timing profile."
@@ -65,7 +77,7 @@ PARAMETERS: list[click.Parameter] = [
         ["--set", "tuning"],
         type=TuningAssignment(),
         multiple=True,
-        help="Change a setting first, as `live --set` does (repeatable).",
+        help="Override a gossip or failure detector setting, as in `live --set` (repeatable).",
     ),
     click.Option(["--seed"], type=click.IntRange(0, 2**32), default=1, show_default=True, help="Random seed."),
 ]

@@ -1,9 +1,9 @@
 """Leader failover time distribution.
 
 Follows figure 16 of the Raft paper. On real processes, the leader is killed (SIGKILL) or paused (SIGSTOP) at a random
-point in its heartbeat interval. Failover time runs from the supervisor's record of the fault until the next leader
-announces itself. Each trial starts with all nodes up and all followers caught up. The simulator repeats the trials
-with several election timeout ranges.
+point in its heartbeat interval. Failover time is measured from fault injection until a new leader is reported.
+Each trial starts with all nodes up and all followers caught up. The simulator repeats the trials with several
+election timeout ranges.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ PARAMETERS: list[click.Parameter] = [
         type=click.IntRange(1, 1_000),
         default=100,
         show_default=True,
-        help="Trials per fault (crash, pause).",
+        help="Number of trials for each fault type (crash and pause).",
     ),
     click.Option(
         ["--profile"], type=click.Choice(sorted(PROFILES)), default="demo", show_default=True, help="Timing profile."
@@ -46,7 +46,7 @@ PARAMETERS: list[click.Parameter] = [
         show_default=True,
         help="Run on real processes, in the simulator, or both.",
     ),
-    click.Option(["--seed"], type=int, default=1, show_default=True, help="Seed for the fault times."),
+    click.Option(["--seed"], type=int, default=1, show_default=True, help="Random seed for fault timing."),
 ]
 
 FAULTS: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
@@ -210,7 +210,7 @@ def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smalle
         ],
     )
     for loss, took in trials.items():
-        yield f"Cumulative distribution of {loss} trials"
+        yield f"Cumulative distribution of failover time after a {loss}"
         yield from _chart(took)
 
 

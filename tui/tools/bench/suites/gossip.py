@@ -38,14 +38,14 @@ PARAMETERS: list[click.Parameter] = [
         type=ListOf(click.IntRange(2, NODES_MAX)),
         default="10,50",
         show_default=True,
-        help="Sizes of the real clusters.",
+        help="Cluster sizes to run on real processes.",
     ),
     click.Option(
         ["--simulated-nodes"],
         type=ListOf(click.IntRange(2, SIMULATED_NODES_MAX)),
         default="10,50,200,1000",
         show_default=True,
-        help="Sizes of the simulated clusters.",
+        help="Cluster sizes to simulate.",
     ),
     click.Option(
         ["--fanout"],
@@ -56,7 +56,9 @@ PARAMETERS: list[click.Parameter] = [
     ),
     click.Option(["--loss"], type=ListOf(LossRate()), default="0%,25%,50%", show_default=True, help="Message loss."),
     click.Option(
-        ["--trials"], type=click.IntRange(1, 1_000), help="Rumors per case. Default: fewer for larger clusters."
+        ["--trials"],
+        type=click.IntRange(1, 1_000),
+        help="Number of rumors per configuration.  [default: depends on the cluster size]",
     ),
     click.Option(
         ["--where"],
@@ -106,13 +108,13 @@ def build_report(results: Sequence[CaseResult], memory_mb: int) -> Report:
         heading = ("nodes", "fan-out", "loss", "trials", "mean", "max", "theory", "mean / theory", "kB sent")
         lines += table(heading, [_format_row(result) for result in selected])
         if timed_out := sum(result.timed_out for result in selected):
-            lines.append(f"  Trials that timed out, and count as their time limit: {timed_out}")
+            lines.append(f"  Timed-out trials (counted at the time limit): {timed_out}")
         lines.append("")
         worst_ratio = max(result.ratio for result in selected)
-        targets.append(Target(f"{where}: highest mean rounds / theory", RATIO_MAX, worst_ratio, "×"))
+        targets.append(Target(f"{where}: worst ratio of measured to predicted rounds", RATIO_MAX, worst_ratio, "×"))
         if where == "simulated":
             slowest_s = max(result.wall_s_max for result in selected)
-            targets.append(Target("simulated: longest time to simulate one rumor", TRIAL_S_MAX, slowest_s, "s"))
+            targets.append(Target("simulated: maximum wall-clock time per rumor", TRIAL_S_MAX, slowest_s, "s"))
             targets.append(Target("simulated: peak memory", MEMORY_MB_MAX, memory_mb, "MB"))
     return Report({"cases": msgspec.to_builtins(results), "memory_mb": memory_mb}, tuple(lines), tuple(targets))
 

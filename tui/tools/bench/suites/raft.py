@@ -29,8 +29,14 @@ BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(SETTINGS)}
 OURS = Faultline.name
 
 PARAMETERS: list[click.Parameter] = [
-    click.Option(["-n", "--nodes"], type=click.IntRange(1, 9), default=3, show_default=True, help="Nodes per store."),
-    click.Option(["--against"], default="", help="Systems to compare with: etcd, pysyncobj, or etcd,pysyncobj."),
+    click.Option(
+        ["-n", "--nodes"],
+        type=click.IntRange(1, 9),
+        default=3,
+        show_default=True,
+        help="Number of nodes in each cluster.",
+    ),
+    click.Option(["--against"], default="", help="Comma-separated list of systems to compare with (etcd, pysyncobj)."),
     click.Option(
         ["--inflight"],
         type=Numbers(),
@@ -149,7 +155,7 @@ def _report(nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], figur
 
 
 def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[str]:
-    yield "100-byte puts, medians"
+    yield "Throughput and latency of 100-byte puts (median of all rounds)"
     heading = ("store", "in flight", "puts/s", "p50 ms", "p99 ms", "CPU s per 1000", "client cores", "failed")
     cells = [
         (
@@ -166,7 +172,7 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
     ]
     yield from table(heading, cells)
     if ratios:
-        yield "faultline relative to each baseline's best configuration, median ratio"
+        yield "Median ratio of faultline to each baseline's best configuration"
         yield from table(
             ("baseline", "in flight", "commits", "CPU per op"),
             [

@@ -28,7 +28,7 @@ PARAMETERS: list[click.Parameter] = [
         type=click.IntRange(1, 10_000),
         default=40,
         show_default=True,
-        help="Seeds per workload, 20,000 steps each.",
+        help="Number of seeds per workload. Each seed runs for 20,000 steps.",
     ),
     click.Option(["--rounds"], type=click.IntRange(1, 100), default=5, show_default=True, help="Number of rounds."),
     click.Option(
@@ -72,7 +72,7 @@ def measure(tell: Progress, *, seeds: int, rounds: int, millions: int) -> Report
         Target("messages per second, busy workload", 60_000, rows["busy"]["messages_per_s"], "", at_least=True),
         Target("messages per second, default workload", 60_000, rows["as drawn"]["messages_per_s"], "", at_least=True),
         Target(
-            "simulated seconds per second, default workload",
+            "simulated time / real time, default workload",
             200,
             rows["as drawn"]["virtual_s_per_s"],
             "",
