@@ -88,7 +88,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         try:
             async for batch in self._session.events():
                 for event in batch:
-                    self._hear(event)
+                    self._on_event(event)
                 self.run.settle(now_us() - _REPORT_LAG_US)
                 self._changed.set()
         except LostSupervisor as error:
@@ -96,7 +96,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._over = True
         self._changed.set()
 
-    def _hear(self, event: Event) -> None:
+    def _on_event(self, event: Event) -> None:
         self.view = fold(self.view, event)
         self.run.add_event(event)
         match event:

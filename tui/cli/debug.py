@@ -119,7 +119,7 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 )
 @click.option(
     "--do",
-    "asked",
+    "commands",
     multiple=True,
     metavar="COMMAND",
     help="Run a debugger command (repeatable); - reads standard input.",
@@ -141,7 +141,7 @@ def command(
     calm: bool,
     script: str,
     rerun: bool,
-    asked: tuple[str, ...],
+    commands: tuple[str, ...],
     as_json: bool,
 ) -> int:
     """Step through a run, ask why an event happened, and try alternatives.
@@ -150,12 +150,12 @@ def command(
     """
     if live:
         _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes", "tuning"))
-        if not asked and not as_json and has_screen():
+        if not commands and not as_json and has_screen():
             return show_live_debugger(_build_lab_spec(what, nodes, mistakes, tuning), _write, for_us)
         return run_live_commands(
             _build_lab_spec(what, nodes, mistakes, tuning),
             for_us,
-            _require_commands(asked),
+            _require_commands(commands),
             HELP,
             _write,
             as_json=as_json,
@@ -195,9 +195,11 @@ def command(
         source = what
         debugger, warning = _open_repro(what, rerun=rerun)
     debugger.formats["svg"] = render_svg
-    if not asked and not as_json and has_screen():
+    if not commands and not as_json and has_screen():
         return show_debugger(debugger, source, warning)
-    return run_and_report(debugger, _require_commands(asked), what, HELP, as_json=as_json, divergence_warning=warning)
+    return run_and_report(
+        debugger, _require_commands(commands), what, HELP, as_json=as_json, divergence_warning=warning
+    )
 
 
 def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
@@ -294,7 +296,7 @@ def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = 
     given = [
         next(name for name in parameter.opts if name.startswith("--"))
         for parameter in ctx.command.params
-        if parameter.name not in ("what", "asked", "as_json", *allowed)
+        if parameter.name not in ("what", "commands", "as_json", *allowed)
         and ctx.get_parameter_source(parameter.name or "") is _FROM_COMMAND_LINE
     ]
     if given:

@@ -11,7 +11,10 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from cluster.causes.claims import FaultStarted
+from cluster.causes.detector.claims import PhiReading, SuspicionStarted
 from cluster.causes.diagram import HELD
+from cluster.causes.gossip.claims import HeartbeatProduced, HeartbeatSpread
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
@@ -34,8 +37,8 @@ STEADY = Policy(raft=PROFILES["lan"].raft, detect=PROFILES["wan"].detect, freeze
 class RecordingDebugger(LiveDebugger):
     """A live debugger that records every event."""
 
-    def _hear(self, event: Event) -> None:
-        super()._hear(event)
+    def _on_event(self, event: Event) -> None:
+        super()._on_event(event)
         self.__dict__.setdefault("heard", []).append(event)
 
     @property
@@ -69,6 +72,19 @@ async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: Rec
     await debugger.execute("continue 2s")
     assert leader_of(debugger.view) not in (None, old)
     assert (await debugger.execute(f"show {caught} term")).text == (f"{caught}  term 2",)
+
+
+async def test_breakpoint_on_a_suspicion_is_explained_by_the_pause(debugger):
+    await debugger.execute("continue 500ms")
+    await debugger.execute("break on n3 suspected by n1")
+    await debugger.execute("pause n3 for 30s")
+    await debugger.execute("continue")
+    answer = {type(reason.claim): reason.claim for reason in (await debugger.execute("why")).reasons}
+    assert (answer[SuspicionStarted].node, answer[SuspicionStarted].subject) == ("n1", "n3")
+    assert answer[PhiReading].phi >= answer[PhiReading].threshold
+    assert answer[HeartbeatProduced].node == "n3"
+    assert answer[HeartbeatSpread].process == "paused"
+    assert answer[FaultStarted].fault == 1
 
 
 async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:

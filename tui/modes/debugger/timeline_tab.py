@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from cluster.session.playback import Playback
 from cluster.telemetry.control import BreakpointReached, TraceBatch
+from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_recorded_timeline
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
@@ -38,7 +39,7 @@ TRACING_STARTED = (
 class TracedSession(Protocol):
     """A session that can deliver the nodes' message reports."""
 
-    def subscribe_to_trace(self, hear: Callable[[TraceBatch | BreakpointReached], None]) -> None: ...
+    def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None: ...
 
 
 class Debugger(Protocol):
@@ -79,9 +80,10 @@ class TimelineTab:
     def open_and_ask(self, question: str) -> None:
         """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
         self.open()
-        self._dashboard.begin(self._ask_when_shown(question), "timeline")
+        self._dashboard.begin(self._ask_when_shown(question, self._store.view), "timeline")
 
-    async def _ask_when_shown(self, question: str) -> None:
+    async def _ask_when_shown(self, question: str, view: ClusterView) -> None:
+        """Ask once the timeline has steps. `view` is the moment of the question: a replay plays on while it loads."""
         await self._not_opening.wait()
         for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_S)):
             if self._store.ui.screen != "time":
@@ -92,11 +94,10 @@ class TimelineTab:
             if len(traced_nodes) >= sum(node.process == "up" for node in self._store.view.nodes.values()):
                 break
             await asyncio.sleep(FIRST_DRAW_S)
-        self._debugger.ask_at(self._replay_step(), question)
+        self._debugger.ask_at(self._replay_step(view), question)
 
-    def _replay_step(self) -> int | None:
-        """Return the step that a replay has reached, or None for a running lab."""
-        view = self._store.view
+    def _replay_step(self, view: ClusterView) -> int | None:
+        """Return the step that a replay has reached in `view`, or None for a running lab."""
         if self._trace is not None or view.lab is None:
             return None
         branch = self._store.get(DebugView).branch
