@@ -133,7 +133,7 @@ def build_lock(env: Environment) -> Iterator[int]:
         lock = path.open("a")
     except OSError as error:
         raise BootstrapError(
-            f"cannot write {path.parent} ({error.strerror}); set FAULTLINE_VENV to a writable directory"
+            f"cannot write to {path.parent} ({error.strerror}); set FAULTLINE_VENV to a writable directory"
         ) from error
     with lock:
         try:
@@ -273,7 +273,7 @@ def prepare(env: Environment, requested_python: str) -> None:
         if left_out:
             env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
             names = ", ".join(left_out)
-            log_status(f"no locked wheel of {names} for this platform; not installed (see ./faultline doctor)")
+            log_status(f"skipped {names}: uv.lock has no wheel for this platform (see ./faultline doctor)")
         env.made_with.write_text(f"{requested_python}\n")
         # The development requirements include the runtime requirements.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):
@@ -297,7 +297,7 @@ def main(argv: Sequence[str]) -> int:
         log_status(f"cannot prepare {env.venv}: {error}")
         return EXIT_ENVIRONMENT
     except KeyboardInterrupt:
-        log_status(f"interrupted; the next start will repair {display_path(env.venv)}")
+        log_status(f"setup was interrupted; the next start will repair {display_path(env.venv)}")
         return EXIT_INTERRUPTED
     return 0
 

@@ -90,7 +90,7 @@ _DIAGNOSES = (
         r"do not match the hashes|hash mismatch",
         Diagnosis("a downloaded file does not match its locked hash; check your mirror or proxy", True, True),
     ),
-    (r"no space left", Diagnosis("the disk is full; free about 150 MB")),
+    (r"no space left", Diagnosis("the disk is full; free about 150 MB and try again")),
     (
         r"failed to establish|connection|timed? ?out|unreachable|network|dns error|proxy|certificate"
         r"|error sending request",

@@ -158,7 +158,7 @@ def _split_credentials(url_format: UrlFormat, server: str) -> tuple[str, str, st
     userinfo, at, hosts = server.rpartition("@")
     if "@" in userinfo and "," in userinfo:
         raise UsageError(
-            f"give the user and password once, before the first host ({_ENCODING_ADVICE}): expected {url_format}"
+            f"specify the credentials only once, before the first host ({_ENCODING_ADVICE}): expected {url_format}"
         )
     user, _, password = userinfo.partition(":")
     if at and not userinfo.strip(":"):

@@ -114,7 +114,7 @@ class Group:
 
     def resolve(self, role: str) -> tuple[str, ...]:
         """Return the processes that currently have a role such as `leader`. Raise `UsageError` if there are none."""
-        raise UsageError(f"this backend has no role {role!r}")
+        raise UsageError(f"role {role!r} is not defined for this backend")
 
     async def apply(self, links: tuple[LinkFault, ...]) -> None:
         """Replace the set of active link faults, and wait until every running server has confirmed it.

@@ -44,7 +44,9 @@ def normalize_initial_value(value: State, operations: Sequence[Operation], model
         if value is not None and value[0] != example[0]:
             expected_type = "a list" if example[0] == "[" else "text"
             key = operations[0].key or "the key"
-            raise UsageError(f"the initial value {value} is not {expected_type}, which the appends to {key} require")
+            raise UsageError(
+                f"invalid initial value {value}: expected {expected_type}, because {key} has append operations"
+            )
         return None if value in EMPTY else value
     writes_empty_string = any(o.f in ("write", "cas") and o.value == '""' for o in operations)
     return None if model == "kv" and value == '""' and not writes_empty_string else value

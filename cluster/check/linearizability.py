@@ -405,7 +405,7 @@ _ARITIES = {"read": (0, 1), "write": (1,), "cas": (2,)}
 def _invoked_operation(line: HistoryLine) -> Op:
     """Convert an invocation record to an operation. Raise `ProtocolError` if it is not a register operation."""
     if len(line.value) not in _ARITIES.get(line.f, ()):
-        raise ProtocolError(f"{line.f} with {len(line.value)} values is not a register operation")
+        raise ProtocolError(f"invalid register operation: {line.f!r} with {len(line.value)} values")
     if line.f == "cas":
         return Op("cas", line.process, line.node, line.at_us, line.value[1], line.value[0])
     return Op(line.f, line.process, line.node, line.at_us, line.value[0] if line.f == "write" else None)

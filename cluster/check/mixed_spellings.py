@@ -58,7 +58,8 @@ def _reject_mixed_values(operations: Iterable[Operation]) -> None:
             )
         if _visible_text(value).lower() in _WORDS_FOR_ABSENT:
             raise Malformed(
-                operation.line, f"{problem}, which is an ordinary value; for an absent key, write nil (null in JSON)"
+                operation.line,
+                f"{problem}, which is treated as an ordinary value; for an absent key, use nil (null in JSON)",
             )
 
 

@@ -129,7 +129,7 @@ class Configurations:
     def invoke(self, op: Op) -> None:
         """Add a pending operation. A read must already carry the value that it will return."""
         if len(self._ops) >= PENDING_MAX:
-            raise SearchLimitExceeded(f"more than {PENDING_MAX} operations pending")
+            raise SearchLimitExceeded(f"more than {PENDING_MAX} operations are pending")
         masks = self._masks
         f = op.f
         used = masks["read"] | masks["write"] | masks["cas"]
@@ -406,7 +406,7 @@ class Configurations:
                 others.append(self._dominance_masks(config))
                 kept.append(config)
                 if len(kept) > configs_max:
-                    raise SearchLimitExceeded(f"more than {configs_max} configurations")
+                    raise SearchLimitExceeded(f"the search exceeded {configs_max} candidate states")
         return dict.fromkeys(
             kept
             if len(kept) <= APPROXIMATE_CONFIGS_MAX or not self._approximate

@@ -64,7 +64,11 @@ def _consequence_for_one_choice(command: BaseCommand, roster: Roster) -> str | N
     impact = f"and {needed} are needed. No write can commit until {until}."
     connected = _largest_connected_group(after)
     if connected < needed <= _largest_connected_group(roster):
-        left = f"at most {connected} of {voters} voters stay connected" if connected else "no voter is left"
+        left = (
+            f"at most {connected} of {voters} voters will stay connected"
+            if connected
+            else "no voters will be available"
+        )
         return f"Quorum will be lost: {left}, {impact}"
     writable = _largest_writable_group(after)
     if writable < needed <= _largest_writable_group(roster):
@@ -111,10 +115,10 @@ def _consequence_of_wipe(targets: tuple[NodeId, ...], roster: Roster) -> str:
         return f"Erases the {disks} of {names}. This cannot be undone."
     if len(voters) >= roster.quorum:
         return (
-            f"Erases the {disks} of {names}: a quorum ({len(voters)} of {len(roster.voters)} voters). "
+            f"Erases the {disks} of {names}, a quorum ({len(voters)} of {len(roster.voters)} voters). "
             "Acknowledged writes will be lost, and this cannot be undone."
         )
-    what = f"Erases the log, term and vote of {names}. After a restart it"
+    what = f"Erases the log, term and vote of {names}. After a restart, the node"
     if len(targets) > 1:
-        what = f"Erases the logs, terms and votes of {names}. After a restart a node"
+        what = f"Erases the logs, terms and votes of {names}. After a restart, a node"
     return f"{what} may vote twice in one term, so acknowledged writes can be lost. This cannot be undone."

@@ -87,14 +87,15 @@ def incident_dialect(
     def check(setting: Word, value: Word) -> tuple[str, str]:
         name = match_name(setting.text, settings)
         if name is None:
-            raise invalid_word(setting, f"a live setting ({', '.join(settings) or 'there are none'})", settings)
+            names = ", ".join(settings) or "this incident has none"
+            raise invalid_word(setting, f"a setting that can change during a run ({names})", settings)
         chosen = match_value(value.text, settings[name])
         if chosen is None:
-            raise invalid_word(value, f"a value of {name}: {', '.join(settings[name])}", settings[name])
+            raise invalid_word(value, f"a value for {name} ({', '.join(settings[name])})", settings[name])
         return name, chosen
 
     names = "|".join(map(re.escape, processes)) or r"(?!)"
-    description = f"a process of this run ({', '.join(processes)})" if processes else "a process: none is running"
+    description = f"a process of this run ({', '.join(processes)})" if processes else "a process, but none is running"
     return Dialect(
         re.compile(rf"(?:{names})\Z"),
         "a process",

@@ -94,7 +94,9 @@ def _suggested_verb(verb: str, dialect: Dialect) -> str:
     if verb in RUN_BY_NAME:
         return " (available only in an incident run)"
     if verb == "why" and not dialect.of_run:
-        return " (a debugger command: record with --record FILE --messages, then run 'faultline debug FILE')"
+        return (
+            " (available only in the debugger: record with --record FILE --messages, then run 'faultline debug FILE')"
+        )
     suggested = _VERB_SYNONYMS.get(verb.lower())
     if suggested:
         return f" (did you mean {suggested!r}?)"
@@ -117,7 +119,7 @@ def _take_duration_at_end(line: Line) -> None:
         line.for_us = _lease_length(words.pop())
     for word in words:
         if word.key == "for":
-            raise invalid_word(word, "expected here: 'for 3s' goes at the end")
+            raise ParseError(word.column, "misplaced 'for': put the duration, such as 'for 3s', at the end")
 
 
 def _lease_length(word: Word) -> Micros:
@@ -125,5 +127,5 @@ def _lease_length(word: Word) -> Micros:
     if duration is None or duration <= 0 or word.text[0] in "+-":
         raise invalid_quantity(word, "a duration such as 3s or 500ms", "s", "ms")
     if duration > LEASE_MAX_US:
-        raise invalid_word(word, "allowed: a fault lasts at most 1h")
+        raise invalid_word(word, "a duration of at most 1h")
     return duration

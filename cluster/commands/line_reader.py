@@ -137,6 +137,5 @@ def invalid_quantity(word: Word, expected: str, *units: str) -> UsageError:
     """Build the error for an invalid quantity. For a bare number, suggest it with each of `units`."""
     if read_number(word.text) is None:
         return invalid_word(word, expected)
-    return ParseError(
-        word.column, f"{word.text!r} is not {expected} (write {' or '.join(word.text + unit for unit in units)})"
-    )
+    spellings = " or ".join(word.text + unit for unit in units)
+    return ParseError(word.column, f"invalid argument {word.text!r}: expected {expected} (write {spellings})")

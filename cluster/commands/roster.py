@@ -99,7 +99,7 @@ def _nodes_of_target(atom: str, roster: Roster) -> tuple[NodeId, ...]:
         case "minority":
             return _at_least_one(
                 _minority(roster),
-                f"'minority' is empty: it needs at least 3 voters, the cluster has {len(roster.voters)}",
+                f"'minority' is empty: it needs at least 3 voters, but the cluster has {len(roster.voters)}",
             )
         case "majority":
             minority = _minority(roster)

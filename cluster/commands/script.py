@@ -182,7 +182,9 @@ def _parse_line(line: str) -> tuple[Micros, Command]:
     if at_us is None:
         spellings = " or ".join(ambiguous_readings(time))
         hint = f" (write {spellings})" if spellings else ""
-        raise ParseError(match.start(2) + 1, f"{time!r} is not a time in seconds, such as 3 or 3.5, up to a day{hint}")
+        raise ParseError(
+            match.start(2) + 1, f"invalid time {time!r}: expected seconds, such as 3 or 3.5 (maximum 24h){hint}"
+        )
     if end == len(line):
         raise incomplete_command(line, "a command")
     # Replace the time with spaces, so that parse errors have the right column.

@@ -60,10 +60,10 @@ def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
     known = setting_sections()
     field = match_name(setting.text, known)
     if field is None:
-        raise invalid_word(setting, "a known setting", known)
+        raise invalid_word(setting, "a setting name", known)
     parsed = _parse_value(field, value.text)
     if parsed is None:
-        raise invalid_word(value, f"a valid value for {field}: {_expected_values_text(field)}")
+        raise invalid_word(value, _expected_values_text(field))
     if _VERBATIM_VALUE.match(value.text) and not isinstance(parsed, str):
         return field, value.text
     return field, _format_value(field, parsed)
@@ -82,7 +82,7 @@ def with_setting(policy: Policy, setting: str, value: str) -> Policy:
     section = setting_sections()[setting]
     parsed = _parse_value(setting, value)
     if parsed is None:
-        raise UsageError(f"{value!r} is not a valid value for {setting}: {_expected_values_text(setting)}")
+        raise UsageError(f"invalid value {value!r} for {setting}: expected {_expected_values_text(setting)}")
     changed = msgspec.structs.replace(getattr(policy, section), **{setting: parsed})
     if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
         minimum = write_duration(changed.election_min_us)
@@ -151,11 +151,11 @@ def _in_range_or_none(value: float | None, limits: tuple[float, float]) -> float
 def _expected_values_text(setting: str) -> str:
     default = _default(setting)
     if isinstance(default, bool):
-        return "on or off"
+        return "'on' or 'off'"
     if isinstance(default, str):
-        return ", ".join(DETECTOR_NAMES)
+        return f"one of {', '.join(DETECTOR_NAMES)}"
     if setting.endswith("_us"):
-        return "a duration such as 150ms, between 1ms and 1h"
+        return "a duration between 1ms and 1h, such as 150ms"
     kind = "a number" if isinstance(default, float) else "a whole number"
     return f"{kind} between {_RANGES[setting][0]:g} and {_RANGES[setting][1]:g}"
 

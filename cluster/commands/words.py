@@ -110,7 +110,7 @@ def invalid_word(word: Word, expected: str, among: Iterable[str] = ()) -> UsageE
     """Build the error for an invalid word. It suggests a close match in `among`, or how to disambiguate a number."""
     spellings = " or ".join(ambiguous_readings(word.text))
     hint = f" (write {spellings})" if spellings else did_you_mean(word.text, among)
-    return ParseError(word.column, f"{word.text!r} is not {expected}{hint}")
+    return ParseError(word.column, f"invalid argument {word.text!r}: expected {expected}{hint}")
 
 
 def incomplete_command(line: str, expected: str) -> IncompleteCommand:

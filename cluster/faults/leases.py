@@ -135,11 +135,13 @@ class LeaseTable:
     def grant(self, command: model.Leased, roster: Roster, asked: str, by: str, now: Micros) -> Lease:
         """Create the lease of a resolved fault. Raises `UsageError` at the limit, or if the fault has no effect."""
         if len(self._leases) >= LEASES_MAX:
-            raise UsageError(f"the limit of {LEASES_MAX} active faults is reached: heal some first")
+            raise UsageError(f"too many active faults (maximum {LEASES_MAX}): heal a fault first")
         fault_id = self._last_id + 1
         plan = _plan_of(command, roster, fault_id)
         if not plan.links and not plan.nodes and not isinstance(command, model.Pause | model.Crash | model.Every):
-            raise UsageError(f"{display_command(command.canonical())} affects no link: choose other nodes")
+            raise UsageError(
+                f"{display_command(command.canonical())} does not affect any network link: choose other nodes"
+            )
         self._last_id = fault_id
         duration_us = lasting(command)
         lease = Lease(

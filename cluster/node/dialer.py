@@ -127,7 +127,7 @@ class OutboundConnection(asyncio.Protocol):
             self.accepted = True
             self._dialer.send_queue.attach(self.transport)
         else:
-            raise ProtocolError(f"unexpected {message} from the port of {self._dialer.peer}")
+            raise ProtocolError(f"unexpected message {message} from peer {self._dialer.peer}")
 
     def _cancel_deadline(self) -> None:
         if self._deadline is not None:

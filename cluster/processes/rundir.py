@@ -121,13 +121,13 @@ def require_utf8(path: Path) -> Path:
 def _prepare_base(base: Path, *, private: bool) -> Path:
     """Create and validate a base. With `private`, other users must have no access. Raise `EnvironmentFailed`."""
     if len(os.fsencode(base / "000000-abcd" / SOCKET_NAME)) + private * _INCIDENT_PATH_BYTES > SOCKET_PATH_BYTES_MAX:
-        raise EnvironmentFailed(f"{base} is too long for a Unix socket path: choose a shorter one")
+        raise EnvironmentFailed(f"{base} is too long for a Unix socket path: choose a shorter directory")
     try:
         base.mkdir(mode=0o700, parents=not private, exist_ok=True)
     except OSError as error:
         raise EnvironmentFailed(f"cannot create {base}: {error.strerror}") from error
     if not _is_owned_by_user(base, private=private):
-        raise EnvironmentFailed(f"{base} is not a private directory of this user: remove it")
+        raise EnvironmentFailed(f"{base} must be a directory that only you can access: remove it and try again")
     if not os.access(base, os.W_OK | os.X_OK):
         raise EnvironmentFailed(f"{base} is not writable")
     return base
@@ -197,9 +197,9 @@ def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bo
         return matches[0]
     names = ", ".join(path.name for path in labs)
     if not labs:
-        raise UsageError("no lab is running: start one with faultline live --keep")
+        raise UsageError("no lab is running: start one with `faultline live --keep`")
     if not matches:
-        raise UsageError(f"no lab {run!r} is running; running labs: {names}")
+        raise UsageError(f"no running lab matches {run!r}; running labs: {names}")
     raise UsageError(f"several labs are running; choose one: {names}")
 
 

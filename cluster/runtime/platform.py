@@ -271,7 +271,7 @@ def _make_private_directory(directory: Path) -> None:
         directory.mkdir(mode=0o700)
     found = directory.lstat()
     if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.getuid() or found.st_mode & 0o077:
-        raise PermissionError(errno.EACCES, f"{directory} is not a private directory of this user; remove it")
+        raise PermissionError(errno.EACCES, f"{directory} must be a directory that only you can access; remove it")
 
 
 @contextmanager

@@ -40,7 +40,7 @@ _REPORT_LAG_US: Final[Micros] = 200 * MS
 # Commands that complete only while the cluster runs.
 _NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *model.GroupCommand.__args__)
 _FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
-CANNOT_GO_BACK_TEXT: Final = "a live cluster cannot go back or branch; use 'why' to examine earlier steps"
+CANNOT_GO_BACK_TEXT: Final = "cannot step back or branch in a live cluster; use 'why' to examine earlier steps"
 CANNOT_DELAY_TEXT: Final = (
     "a live cluster can drop a single message but not delay it; 'latency n1 n2 100ms' delays a whole link"
 )
@@ -210,7 +210,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 raise NotReached(f"no invariant was violated within {format_seconds(self._for_us)}")
             return self.to_violation()
         if position.kind == "end":
-            raise UsageError("a live cluster has no end; use 'continue 5s' to run it for a given time")
+            raise UsageError("a live run has no final step; use 'continue 5s' to run for a given time")
         raise UsageError(CANNOT_GO_BACK_TEXT)
 
     async def _run_to_pattern(self, pattern: Pattern) -> Answer:

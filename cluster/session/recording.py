@@ -185,7 +185,7 @@ class Recording:
                     index.stop_reason = ""
             elif content is None and not index.stop_reason:
                 # A second bad frame, and no frame start follows. Stop, because the garbage may be a gigabyte long.
-                index.stop_reason = f"damaged at offset {index.offset}: playback stops there"
+                index.stop_reason = f"recording is damaged at offset {index.offset}: playback stops there"
                 after = size
             if not index.stop_reason:
                 index.add_frame(content, after, may_hold_history=not events_only)
@@ -209,12 +209,12 @@ class Recording:
         header = self._file.read(HEADER_BYTES)
         length = int.from_bytes(header, "big")
         if len(header) < HEADER_BYTES:
-            raise ProtocolError(f"truncated in a frame header at offset {offset}")
+            raise ProtocolError(f"recording is truncated in a frame header at offset {offset}")
         if not 0 < length <= FRAME_BYTES_MAX:  # a crash may leave zeros behind what was written
-            raise ProtocolError(f"damaged at offset {offset}")
+            raise ProtocolError(f"recording is damaged at offset {offset}")
         body = self._file.read(length)
         if len(body) < length:
-            raise ProtocolError(f"truncated within a frame at offset {offset}")
+            raise ProtocolError(f"recording is truncated within a frame at offset {offset}")
         return body
 
     @property

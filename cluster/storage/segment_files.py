@@ -93,7 +93,7 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
             str(path), min(len(data), expected_length), f"the file has {len(data)} bytes, expected {expected_length}"
         )
     if last and header.followed:
-        raise CorruptLog(str(path), len(data), "the next segment is missing")
+        raise CorruptLog(str(path), len(data), "the log continues in another segment file, which is missing")
     return Segment(path, header, len(data), written, len(data[written:].rstrip(b"\x00")))
 
 

@@ -255,7 +255,7 @@ class Replay:
                 self._check_log_end(data, path, offset, header.salt, record, last)
                 break
             if record.sequence != self.sequence + 1:
-                raise CorruptLog(path, offset, f"record {record.sequence} where {self.sequence + 1} was expected")
+                raise CorruptLog(path, offset, f"found record {record.sequence}, expected {self.sequence + 1}")
             if offset == SEGMENT_HEADER_BYTES and header.number > 1:
                 self._apply_first_record(header.number, record.body, path)
             else:
@@ -277,7 +277,11 @@ class Replay:
             self.hard = body.hard
             self._clear_entries(body.last_index, body.last_term)
         elif (body.last_index, body.hard) != (self.last_index, self.hard):
-            raise CorruptLog(path, SEGMENT_HEADER_BYTES, f"{body} follows entry {self.last_index} and {self.hard}")
+            raise CorruptLog(
+                path,
+                SEGMENT_HEADER_BYTES,
+                f"{body} does not match the previous segment (last entry {self.last_index}, {self.hard})",
+            )
         self.origins[number] = body.last_index
 
     def _apply(self, body: Body, path: str, offset: int) -> None:
@@ -301,7 +305,9 @@ class Replay:
 
     def _truncate(self, from_index: int, path: str, offset: int) -> None:
         if not 1 <= from_index <= self.last_index + 1 or (from_index < self.first_index and self.oldest == 1):
-            raise CorruptLog(path, offset, f"truncation at entry {from_index}, but the log ends at {self.last_index}")
+            raise CorruptLog(
+                path, offset, f"cannot truncate at entry {from_index}: the log ends at entry {self.last_index}"
+            )
         # A leader overwrote these entries, so the cluster continued without them even if they were marked committed.
         self._committed = min(self._committed, from_index - 1)
         if from_index >= self.first_index:

@@ -125,7 +125,11 @@ class LiveCheckers:
             if not self._has_lost_writes:
                 self._statuses.pop("acked", None)  # emit the status even if it is unchanged: a caller waits for it
                 self._set_status(
-                    "acked", "unknown", incomplete_reason or "the cluster could not be read after the heal", acked, now
+                    "acked",
+                    "unknown",
+                    incomplete_reason or "the cluster could not be read after the faults were healed",
+                    acked,
+                    now,
                 )
             return
         elif not self._has_lost_writes:

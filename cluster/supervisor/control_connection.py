@@ -103,7 +103,7 @@ class ControlConnection(FramedConnection[ControlMessage]):
             self._handler.received(message)
             return
         if not isinstance(message, Hello):
-            raise ProtocolError(f"unexpected {type(message).__name__} before Hello")
+            raise ProtocolError(f"unexpected {type(message).__name__} before the Hello handshake")
         self._cancel_hello_timer()
         self._handler = self._greet(self, message)
         self._partial_frame_max = _ATTACHED_CLIENT_BYTES_MAX if message.kind == "seat" else FRAME_BYTES_MAX

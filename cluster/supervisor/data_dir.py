@@ -63,7 +63,7 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
         voters = f" (initial voters: {initial_voters})" if initial_voters else ""
         options = f"-n {count}" + (f" --voters {initial_voters}" if initial_voters else "")
         raise UsageError(
-            f"{directory} holds a lab of {count} node{'s' * (count > 1)}{voters}: "
+            f"{directory} contains data for a lab with {count} node{'s' * (count > 1)}{voters}: "
             f"use {options}, or omit -n and --voters"
         )
     return msgspec.structs.replace(

@@ -167,7 +167,7 @@ class CommandExecutor:
         if tuned_us is not None and (lease is None or lease.began_us <= tuned_us):
             return self._lab.tuner.undo(issuer)
         if lease is None:
-            raise UsageError("nothing to undo: you have no active faults or tunings")
+            raise UsageError("nothing to undo: you have no active faults or tuning changes")
         self._expectations.cancel_repeated((lease,))
         self._lab.faults.end_and_reconcile((lease,), "undone")
         return describe_ended((lease,))
@@ -212,13 +212,13 @@ class CommandExecutor:
 
     def _freeze(self, _freeze: model.Freeze, issuer: str) -> str:
         if self._lab.leases.frozen:
-            raise UsageError("the lab is already frozen: use resume to continue")
+            raise UsageError("the lab is already frozen: use 'resume' to continue")
         self._lab.time.freeze()
-        return "lab frozen; use resume to continue"
+        return "lab frozen; use 'resume' to continue"
 
     def _thaw(self, _thaw: model.Thaw, issuer: str) -> str:
         if not (self._lab.leases.frozen or self._lab.time.freeze_at):
-            raise UsageError("the lab is not frozen; to resume a paused node, name it: resume n2")
+            raise UsageError("the lab is not frozen; to resume a paused node, name it, as in 'resume n2'")
         self._lab.time.resume()
         return "lab resumed"
 
@@ -229,7 +229,7 @@ class CommandExecutor:
     def _keep(self, _keep: model.Keep, issuer: str) -> str:
         self._lab.kept = True
         self._lab.event_hub.emit(LabKept(now_us()))
-        return "the lab will keep running: reattach with faultline attach, or stop it with faultline attach --stop"
+        return "the lab will keep running: reattach with `faultline attach`, or stop it with `faultline attach --stop`"
 
     def _messages(self, command: model.Messages, issuer: str) -> str:
         self._lab.nodes.set_recording(on=command.on)
@@ -288,13 +288,13 @@ class CommandExecutor:
 
     def _check_not_frozen(self) -> None:
         if self._lab.leases.frozen:
-            raise UsageError("the lab is frozen: run resume first")
+            raise UsageError("the lab is frozen: run 'resume' first")
 
     def _add_missing_nodes(self, nodes: tuple[NodeId, ...]) -> None:
         """Start the nodes that the lab does not have yet."""
         new = [node for node in nodes if node not in self._lab.members.nodes]
         if len(self._lab.members.nodes) + len(new) > NODES_MAX:
-            raise UsageError(f"a lab has at most {NODES_MAX} nodes")
+            raise UsageError(f"a lab can have at most {NODES_MAX} nodes")
         for node in new:
             try:
                 self._lab.add_node(node)

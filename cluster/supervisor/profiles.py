@@ -65,7 +65,7 @@ def check_spec(spec: LabSpec) -> None:
     if not 1 <= spec.nodes <= NODES_MAX:
         raise UsageError(f"a lab must have 1 to {NODES_MAX} nodes, not {spec.nodes}")
     if not 0 <= spec.voters <= spec.nodes:
-        raise UsageError(f"invalid number of voters for {spec.nodes} nodes: {spec.voters}")
+        raise UsageError(f"invalid voter count {spec.voters} for a lab of {spec.nodes} nodes")
     if spec.seed is not None and not 0 <= spec.seed <= SEED_MAX:
         raise UsageError(f"the seed must be a number from 0 to {SEED_MAX}, not {spec.seed}")
     if spec.profile not in PROFILES:

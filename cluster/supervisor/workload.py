@@ -59,7 +59,7 @@ class Workload:
         while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_WITHIN_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
         if not await self._event_hub.wait_until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US):
-            self._checkers.report_acked_counts([], now_us(), "no leader was elected after the heal")
+            self._checkers.report_acked_counts([], now_us(), "no leader was elected after the faults were healed")
             return
         clients = dict(self._clients.connected)
         responses = await asyncio.gather(*(client.count_acked(_COUNT_WITHIN_S) for client in clients.values()))
@@ -75,5 +75,5 @@ class Workload:
         missing = [client for client in self._fleet.clients if client not in responded]
         exited = [client for client in missing if not self._fleet.has_process(client)]
         if exited:
-            return f"client {', '.join(exited)} exited, and its list of acknowledged writes was lost with it"
-        return f"client {', '.join(missing)} did not respond after the heal" if missing else ""
+            return f"client {', '.join(exited)} exited, and its list of acknowledged writes was lost"
+        return f"client {', '.join(missing)} did not respond after the faults were healed" if missing else ""

@@ -14,6 +14,13 @@ Value = tuple[str | None, ...]
 # A client takes a new process number after each indeterminate operation, and a new range after each restart.
 _PROCESSES_PER_INCARNATION = 100_000
 _CLIENTS_MAX = 100
+# Display text for `Reply.error` values, which histories store unchanged.
+_ERROR_LABELS = {
+    "": "no reason given",
+    "another entry was applied in its place": "the log entry was overwritten by another entry",
+    "no connection in time": "connection timed out",
+    "nobody was asked": "no node was contacted",
+}
 
 
 def first_process(client: str, incarnation: int) -> int:
@@ -52,7 +59,7 @@ def completion_fields(operation: Operation, reply: Reply) -> tuple[str, Value, s
 def describe_reply(operation: Operation, reply: Reply, node: NodeId) -> str:
     """Return the response text of a `put` or `get` command that `node` answered."""
     if reply.outcome != "ok":
-        return f"{reply.error or 'no reason given'} (request sent to {node})"
+        return f"{_ERROR_LABELS.get(reply.error, reply.error)} (request sent to {node})"
     if not isinstance(operation, Get):
         return f"written by {node}, revision {reply.revision}"
     found = "does not exist" if reply.value is None else f"= {reply.value}"

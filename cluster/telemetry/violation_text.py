@@ -25,7 +25,8 @@ def _describe_lost_writes(detail: ViolationDetail) -> str:
     acknowledged, present = detail.values
     writer, _, slot = detail.key.rpartition("/")  # slot/RUN/CLIENT.LIFE/SLOT
     client = writer.rpartition("/")[2].partition(".")[0]
-    example = f"{client} wrote {acknowledged} to key {slot}, found {'nothing' if present is None else present}"
+    found = "no value" if present is None else present
+    example = f"{client} wrote {acknowledged} to key {slot}, but a later read returned {found}"
     return f"{detail.lost} acknowledged {'write' if detail.lost == 1 else 'writes'} lost. Example: {example}."
 
 

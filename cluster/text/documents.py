@@ -18,7 +18,7 @@ from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS
 from cluster.text.plaintext import locate_json_error
 
 T = TypeVar("T")
-_TOO_DEEP = f"nested deeper than the limit of {NESTING_MAX} levels"
+_TOO_DEEP = f"a value is nested deeper than the limit of {NESTING_MAX} levels"
 _TOO_MANY_DIGITS = f"a number exceeds the limit of {NUMBER_DIGITS_MAX} digits"
 
 # Closing quotes are optional so that an unterminated string is scanned once; the parser reports it.
@@ -95,7 +95,7 @@ def _scan_toml(text: str) -> int:
         if depth + dots > NESTING_MAX:
             raise DocumentError(line, _TOO_DEEP)
         if items > TOML_ITEMS_MAX:
-            raise DocumentError(line, f"more than the limit of {TOML_ITEMS_MAX:,} keys and values")
+            raise DocumentError(line, f"the file exceeds the limit of {TOML_ITEMS_MAX:,} keys and values")
         if (
             kind == "word"
             and previous != "dot"
@@ -128,7 +128,7 @@ def check_json_structure(data: bytes) -> None:
     if brackets.find(b"[" * (NESTING_MAX + 1)) >= 0:
         raise DocumentError(0, _TOO_DEEP)
     if len(structure) - brackets.count(b"]") - brackets.count(b"}") > JSON_ITEMS_MAX:
-        raise DocumentError(0, f"more than the limit of {JSON_ITEMS_MAX:,} values")
+        raise DocumentError(0, f"the file exceeds the limit of {JSON_ITEMS_MAX:,} values")
     if any(depth > NESTING_MAX for depth in accumulate(map(_DEPTH_CHANGE.__getitem__, brackets))):
         raise DocumentError(0, _TOO_DEEP)
 
@@ -139,7 +139,7 @@ def _json_structure(data: bytes) -> bytes:
     # Removing adjacent quotes drops most strings at once, and keeps every other byte on its side of a string boundary.
     marks = unescaped.translate(None, _NOT_STRUCTURE).replace(b'""', b"")
     if marks.count(b'"') > JSON_ITEMS_MAX:
-        raise DocumentError(0, f"more than the limit of {JSON_ITEMS_MAX:,} values")
+        raise DocumentError(0, f"the file exceeds the limit of {JSON_ITEMS_MAX:,} values")
     return re.sub(rb'"[^"]*+"?', b"", marks)
 
 

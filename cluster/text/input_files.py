@@ -128,7 +128,7 @@ def decompress(data: bytes, name: str, bytes_max: int, inspect: ChunkInspector |
 
 def too_large(name: str, bytes_max: int) -> RejectedFile:
     """Build the error for an input that exceeds its size limit."""
-    return RejectedFile(name, f"larger than the limit of {format_size(bytes_max)}")
+    return RejectedFile(name, f"the file is larger than the limit of {format_size(bytes_max)}")
 
 
 def _decode_text(data: bytes, name: str) -> str:

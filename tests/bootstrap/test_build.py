@@ -230,7 +230,7 @@ def test_optional_package_without_wheel_is_skipped_and_reported_once(
     assert run(env) == 0
     assert installed.read_text() == "colours screen|client|"
     assert env.left_out.read_text() == "server\n"
-    assert "no locked wheel of server" in capsys.readouterr().err.splitlines()[-1]
+    assert "skipped server: uv.lock has no wheel" in capsys.readouterr().err.splitlines()[-1]
     assert bootstrap.is_ready(env, "")
     assert run(env) == 0
     assert capsys.readouterr().err == ""

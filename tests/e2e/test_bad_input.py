@@ -186,7 +186,7 @@ def test_truncated_recording_is_read_up_to_the_truncation(cli: Cli, recording: P
     done = cli("export", str(recording))
     assert done.returncode == 0
     assert len(done.stdout.splitlines()) == 3
-    assert f"{recording}: truncated within a frame at offset" in done.stderr
+    assert f"{recording}: recording is truncated within a frame at offset" in done.stderr
 
 
 def test_damaged_recording_frames_are_skipped(cli: Cli, recording: Path) -> None:
@@ -196,7 +196,8 @@ def test_damaged_recording_frames_are_skipped(cli: Cli, recording: Path) -> None
     assert len(done.stdout.splitlines()) == 4
     end = recording.stat().st_size - 8
     assert (
-        f"{recording}: damaged frames skipped: 1, the first at offset {end - 9}; damaged at offset {end}" in done.stderr
+        f"{recording}: damaged frames skipped: 1, the first at offset {end - 9}; recording is damaged at offset {end}"
+        in done.stderr
     )
 
 

@@ -10,6 +10,7 @@ import shlex
 from typing import Any
 
 from cluster.check.excerpt import observed_value
+from cluster.check.formats.records import LINE_ORDER_SUFFIX, UNKNOWN_FIELD_PREFIX
 from cluster.check.history_checker import HistoryResult
 from cluster.check.models import State
 from cluster.check.operations import Operations
@@ -79,10 +80,20 @@ def format_details(
     lines += _undecided_lines(operations, result, width)
     if operations.passed_over:
         skipped = ", ".join(
-            f"{_SKIP_LABELS.get(category, category)} ({count:,})" for category, count in operations.passed_over.items()
+            f"{_skip_label(category)} ({count:,})" for category, count in operations.passed_over.items()
         )
         lines += wrap_to_width(f"skipped: {skipped}", width)
     return lines
+
+
+def _skip_label(category: str) -> str:
+    """Return the display name for a key of `passed_over`."""
+    if not category.startswith(UNKNOWN_FIELD_PREFIX):
+        return _SKIP_LABELS.get(category, category)
+    field = category.removeprefix(UNKNOWN_FIELD_PREFIX)
+    if field.endswith(LINE_ORDER_SUFFIX):
+        return f"unknown field `{field.removesuffix(LINE_ORDER_SUFFIX)}`, so records are checked in file order"
+    return f"unknown field `{field}`"
 
 
 # ---- violations -----------------------------------------------------------------------------------------------------

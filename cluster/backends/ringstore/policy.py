@@ -170,7 +170,7 @@ def _check_node_count(factors: tuple[tuple[str, int], ...], nodes: int) -> None:
     for number, (dc, replicas) in enumerate(factors):
         available = max(0, min(per_dc, nodes - number * per_dc))
         if replicas > available:
-            where = f"data center {dc} has {available}" if dc else f"there are {available}"
+            where = f"data center {dc} has only {available}" if dc else f"the backend has only {available}"
             raise UsageError(
                 f"policy.factor: {replicas} replicas need {replicas} nodes, but {where}: "
                 "lower the factor, or raise the backend's node count"

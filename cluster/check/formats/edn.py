@@ -170,7 +170,7 @@ def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]
         for value in found:
             yield value, start_line, at
     if stack:
-        raise EdnError(stack[-1].line, f"{stack[-1].tag or stack[-1].kind} is never closed")
+        raise EdnError(stack[-1].line, f"'{stack[-1].tag or stack[-1].kind}' is never closed")
 
 
 def _check_record_length(length: int, line: int) -> None:
@@ -212,7 +212,7 @@ def _handle_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -
     """Process one token. Return a list of the top-level value that it completes, if any."""
     if kind in ("open", "tag", "discard"):
         if len(stack) >= DEPTH_MAX:
-            raise EdnError(line, f"nested deeper than {DEPTH_MAX}")
+            raise EdnError(line, f"value is nested deeper than {DEPTH_MAX} levels")
         if kind == "open":
             stack.append(_OpenBracket(token, line))
         else:

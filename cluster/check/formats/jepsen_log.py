@@ -54,6 +54,7 @@ _OPERATION_TYPE = re.compile(r"(?<!:type)(?<!:type )(?<!:type\t):(?:invoke|ok|fa
 # The start of a logged operation: a process column.
 _OPERATION_START = re.compile(rf":?{_NAME}\t|(?:-?\d+|:{_NAME})[{BLANK}]+:")
 _NEXT_TEST = re.compile(r"\bjepsen\.core(?: -|:)? Running test")
+_EXPECTED_COLUMNS = "expected the columns process, :type, :f and value"
 _TABS_BEFORE_ERROR = 3  # between process, type, f and value; a fourth tab precedes the error
 _HEADER = ("process", "type", "f")
 
@@ -107,7 +108,7 @@ def _logged_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
             has_operation = True
             yield parse_process(_strip_quotes(found["process"]), number), found, number
         elif logger and (_OPERATION_TYPE.search(line, logger.end()) or _OPERATION_START.match(line, logger.end())):
-            raise Malformed(number, f"expected process, :type, :f and value, not {line[logger.end() :].strip()[:40]!r}")
+            raise Malformed(number, f"invalid operation {line[logger.end() :].strip()[:40]!r}: {_EXPECTED_COLUMNS}")
         elif not logger and _OPERATION_OF_UNKNOWN_LOGGER.search(line):
             raise Malformed(
                 number,
@@ -138,9 +139,7 @@ def _listed_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
         elif position == 0 and _is_header(line):
             skipped["lines of column names"] += 1
         else:
-            raise Malformed(
-                number, f"not an operation: expected process, :type, :f and value, not {line.strip()[:40]!r}"
-            )
+            raise Malformed(number, f"invalid operation {line.strip()[:40]!r}: {_EXPECTED_COLUMNS}")
 
 
 def _is_header(line: str) -> bool:

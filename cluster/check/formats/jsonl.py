@@ -79,7 +79,7 @@ def _convert_fields(found: Any, line: int, types_to_convert: frozenset[type]) ->
 def _to_edn_value(value: Any, line: int, depth: int = 0) -> Any:
     """Convert a JSON value to the types of `edn`. Raise `Malformed`."""
     if depth > DEPTH_MAX:
-        raise Malformed(line, f"nested deeper than {DEPTH_MAX}")
+        raise Malformed(line, f"value is nested deeper than {DEPTH_MAX} levels")
     if isinstance(value, str):
         if not value.isascii() and any("\ud800" <= character <= "\udfff" for character in value):
             raise Malformed(line, "unpaired surrogate in a string")
@@ -142,7 +142,7 @@ class _BoundedDecoder:
         except ValueError as error:
             raise Malformed(line, f"invalid JSON: {error}") from None
         except RecursionError:
-            raise Malformed(line, f"nested deeper than {DEPTH_MAX}") from None
+            raise Malformed(line, f"value is nested deeper than {DEPTH_MAX} levels") from None
         if end - offset > HISTORY_RECORD_CHARS_MAX:
             raise Malformed(line, RECORD_TOO_LONG)
         return value, self._start + end
@@ -208,7 +208,7 @@ def _decode_values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) 
         value, at = decoder.decode(at, line)
         yield _convert_fields(value, line, types_to_convert), line
     if array_line:
-        raise Malformed(array_line, "invalid JSON: [ is never closed")
+        raise Malformed(array_line, "invalid JSON: '[' is never closed")
 
 
 def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> Malformed:

@@ -25,7 +25,7 @@ class LineLimits:
             self._carriage_returns += chunk.count(b"\r")
         lines = self._line_feeds or self._carriage_returns
         if max(self._line_feeds, self._carriage_returns) > HISTORY_LINES_MAX:
-            raise Malformed(HISTORY_LINES_MAX + 1, f"more than the limit of {HISTORY_LINES_MAX:,} lines")
+            raise Malformed(HISTORY_LINES_MAX + 1, f"the history exceeds the limit of {HISTORY_LINES_MAX:,} lines")
         has_end = any(end in chunk for end in _RECORD_ENDS)
         self._unterminated_bytes = 0 if has_end else self._unterminated_bytes + len(chunk)
         if self._unterminated_bytes > _CHARACTER_BYTES_MAX * HISTORY_RECORD_CHARS_MAX:

@@ -34,6 +34,9 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READS = ("read", "get")
+# Parts of the released `passed_over` keys in the JSON report. The text report has its own wording.
+UNKNOWN_FIELD_PREFIX = "fields called "
+LINE_ORDER_SUFFIX = ", so that the lines' order counts"
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"
 _KEY_LIKE_FIELDS = frozenset(("k", "keys", "obj", "object", "register", "reg", "variable", "var"))
 # Likely misnamings of `time`.
@@ -76,7 +79,7 @@ class RecordParser:
             fields = ", ".join(self._marker_fields[:8])
             raise Malformed(
                 self._marker_line,
-                "not a history: a record needs process, type and f, but this one has "
+                "not a history: a record needs the fields `process`, `type` and `f`, but this one has "
                 f"{fields or 'no fields'}. Each operation has two records, its invocation and "
                 "its result (see `faultline check --help`)",
             )
@@ -104,7 +107,7 @@ class RecordParser:
                 )
             ordered = record.get("time") is not None or record.get("index") is not None
             self._count_unknown_field(
-                field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else ", so that the lines' order counts"
+                field, "" if ordered or field.lower() not in _TIME_LIKE_FIELDS else LINE_ORDER_SUFFIX
             )
         spelling = name_of(record.get("f"))
         kind = name_of(record.get("type"))
@@ -199,7 +202,7 @@ class RecordParser:
         return None
 
     def _count_unknown_field(self, unknown: str, consequence: str) -> None:
-        reason = f"fields called {unknown[:40]}{consequence}"
+        reason = f"{UNKNOWN_FIELD_PREFIX}{unknown[:40]}{consequence}"
         if len(self._unknown_field_reasons) < _UNKNOWN_FIELDS_MAX:
             self._unknown_field_reasons.add(reason)
         self._skipped[reason if reason in self._unknown_field_reasons else "fields of other names"] += 1

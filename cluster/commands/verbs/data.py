@@ -64,19 +64,19 @@ def _get(line: Line) -> Get:
         return Get(key)
     word = line.take("a mode")
     if word.key not in READ_MODES:
-        raise invalid_word(word, "linearizable, lease or serializable", READ_MODES)
+        raise invalid_word(word, "'linearizable', 'lease' or 'serializable'", READ_MODES)
     return line.end_with(Get(key, word.key))
 
 
 def _workload(line: Line) -> Workload:
-    word = line.take("on, off or a rate in operations per second")
+    word = line.take("'on', 'off' or a rate in operations per second")
     if word.key in ("on", "off"):
         return line.end_with(Workload(None if word.key == "on" else 0))
     if line.words and line.words[0].key in ("ops", "ops/s", "/s", "operations/s"):
         word = Word(f"{word.text} {line.words.pop(0).text}", word.column)
     rate = read_ops_rate(word.text)
     if rate is None or rate > _RATE_MAX or rate != int(rate):
-        raise invalid_word(word, f"on, off or a rate of at most {_RATE_MAX} operations per second", ("on", "off"))
+        raise invalid_word(word, f"'on', 'off' or a rate of at most {_RATE_MAX} operations per second", ("on", "off"))
     return line.end_with(Workload(int(rate)))
 
 

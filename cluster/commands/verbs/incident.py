@@ -123,9 +123,9 @@ def _describe_action(action: str, length: str) -> str:
 
 def _caller_and_called(line: Line) -> tuple[str, str]:
     caller = _one_process(line)
-    separator = line.take("'>' and the called process")
+    separator = line.take("'>' followed by the process being called")
     if separator.text != ">":
-        raise invalid_word(separator, "'>' and the called process")
+        raise invalid_word(separator, "'>' followed by the process being called")
     return caller, _one_process(line)
 
 
@@ -133,7 +133,7 @@ def _one_process(line: Line) -> str:
     word = line.take(line.dialect.one)
     atoms = parse_target_list(line, word)
     if len(atoms) > 1:
-        raise invalid_word(word, "a single process: name one caller and one callee")
+        raise invalid_word(word, "one process on each side of '>'")
     return atoms[0]
 
 
@@ -143,7 +143,7 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
     if line.words and line.words[0].text.isdigit():
         word = line.words.pop(0)
         if not _COUNT.match(word.text) or int(word.text) > HITS_MAX:
-            raise invalid_word(word, f"a number of calls, 1 to {HITS_MAX}")
+            raise invalid_word(word, f"a number of calls from 1 to {HITS_MAX}")
         hits = int(word.text)
     if not line.words:
         return hits, "", ()

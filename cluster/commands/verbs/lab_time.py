@@ -71,7 +71,7 @@ def pace_text(pace: float) -> str:
 
 
 def _pace(line: Line) -> Pace | PaceStep:
-    expected = "a pace: 1, 1/2, 1/4, 1/10, slower or faster"
+    expected = "a pace (1, 1/2, 1/4, 1/10), 'slower' or 'faster'"
     word = line.take(expected)
     if word.key in ("slower", "faster"):
         return line.end_with(PaceStep(word.key == "slower"))
@@ -116,7 +116,7 @@ VERBS = (
         group="lab",
         danger="none",
         words=("T",),
-        help="Resume the frozen lab, or the paused processes T (SIGCONT).",
+        help="Resume the frozen lab, or resume the paused targets T (SIGCONT).",
         example="resume",
     ),
     Verb(
@@ -126,7 +126,7 @@ VERBS = (
         group="lab",
         danger="reversible",
         words=("role", "leader"),
-        undo="cancel with resume",
+        undo="cancel with 'resume'",
         help="Run until the next leader is elected, then freeze the lab.",
         example="to role leader",
     ),

@@ -69,9 +69,9 @@ def _drift(line: Line) -> Drift:
 
 def _disk(line: Line) -> Disk:
     targets = take_targets(line)
-    word = line.take("slow, hang or fail")
+    word = line.take("'slow', 'hang' or 'fail'")
     if word.key not in DISK_MODES:
-        raise invalid_word(word, "slow, hang or fail", DISK_MODES)
+        raise invalid_word(word, "'slow', 'hang' or 'fail'", DISK_MODES)
     delay_us = (
         parse_duration_word(line.take("a delay such as 200ms"), "a delay such as 200ms") if word.key == "slow" else 0
     )

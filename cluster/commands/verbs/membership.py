@@ -77,7 +77,7 @@ def _nodes(line: Line) -> list[str]:
         if not is_node_id(node):
             raise invalid_word(word, "a node such as n6")
         if int(node[1:]) > NODES_MAX:
-            raise invalid_word(word, f"allowed: a lab has at most {NODES_MAX} nodes")
+            raise invalid_word(word, f"a node from n1 to n{NODES_MAX}")
     return nodes
 
 
@@ -91,7 +91,7 @@ def _replace(line: Line) -> Replace:
         line.words.pop(0)
     new = _nodes(line)
     if len(new) > 1:
-        raise UsageError(f"replace takes one new node, got {len(new)}")
+        raise UsageError(f"'replace' takes one new node, got {len(new)}")
     return line.end_with(Replace(old, new[0]))
 
 

@@ -244,7 +244,7 @@ def _cut(line: Line) -> Cut | CutShape:
         return CutShape(shape=line.words[0].key, for_us=line.for_us)
     if line.words and line.words[0].text not in ("|", ">") and not starts_with_target(line, line.words[0]):
         raise invalid_word(
-            line.words[0], f"{line.dialect.either}, ring or bridge", (*line.dialect.known, *PARTITION_SHAPES)
+            line.words[0], f"{line.dialect.either}, 'ring' or 'bridge'", (*line.dialect.known, *PARTITION_SHAPES)
         )
     sides = [take_targets(line)]
     separator = line.take("'|' (two sides) or '>' (one way)")

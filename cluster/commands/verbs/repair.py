@@ -38,7 +38,7 @@ class Heal(BaseCommand, frozen=True):
 
 
 class Undo(BaseCommand, frozen=True):
-    """Reverts the requesting client's most recent fault or tuning."""
+    """Reverts the requesting client's most recent fault or tuning change."""
 
     def canonical(self) -> str:
         return "undo"
@@ -88,7 +88,7 @@ VERBS = (
         usage="undo",
         group="repair",
         danger="none",
-        help="Revert your most recent fault or tuning.",
+        help="Revert your most recent fault or tuning change.",
         example="undo",
     ),
     Verb(
@@ -97,7 +97,7 @@ VERBS = (
         usage="reset",
         group="repair",
         danger="data",
-        help="Reset the cluster: heal all faults, revert all tunings, erase all disks and restart all nodes.",
+        help="Reset the cluster: heal all faults, revert all tuning, erase all disks and restart all nodes.",
         example="reset",
     ),
 )

@@ -20,6 +20,7 @@ NODE_STATES = ("up", "paused", "down", "suspected", "leader", "voter")
 
 # With a shorter interval, the lab would do nothing else.
 INTERVAL_MIN_US: Micros = 100 * MS
+_EXPECTED_CONDITION = "'leader', 'writes', or a node and a state, such as 'n1 down'"
 _DURATION_WORDS = ("within", "in", "for")
 # Common synonyms of the node states.
 _STATE_SYNONYMS = {"convicted": "suspected", "dead": "down", "crashed": "down", "alive": "up", "running": "up"}
@@ -89,7 +90,7 @@ def _every(line: Line) -> Every:
     interval = line.take("an interval such as 5s")
     every_us = parse_duration_word(interval, "an interval such as 5s")
     if every_us < INTERVAL_MIN_US:
-        raise invalid_word(interval, "allowed: the minimum interval is 100ms")
+        raise invalid_word(interval, "an interval of at least 100ms")
     for_us = 0
     if line.words and line.words[0].key == "for":
         line.words.pop(0)
@@ -97,7 +98,7 @@ def _every(line: Line) -> Every:
     if not line.words:
         raise incomplete_command(line.text, "the command to repeat, such as 'pause any 1s'")
     if line.words[0].key == "at":
-        raise ParseError(line.words[0].column, "the time goes first: 'at 3 every 5s pause any 1s'")
+        raise ParseError(line.words[0].column, "'at' must come before 'every', as in 'at 3 every 5s pause any 1s'")
     column = line.words[0].column
     command = line.parse(" " * (column - 1) + line.text[column - 1 :])
     if isinstance(command, Every):
@@ -110,13 +111,13 @@ def _expect(line: Line) -> Expect:
     absent = bool(line.words) and line.words[0].key == "no"
     if absent or (line.words and line.words[0].key == "a"):
         line.words.pop(0)
-    first = line.take("leader, writes, or a node and its state")
+    first = line.take(_EXPECTED_CONDITION)
     is_whole_condition = not line.words or line.words[0].key in _DURATION_WORDS
     if first.key in CLUSTER_CONDITIONS and (absent or is_whole_condition):
         condition = first.key
         targets = Targets()
     elif absent or not starts_with_target(line, first):
-        expected = " or ".join(CLUSTER_CONDITIONS) if absent else "leader, writes, or a node and its state"
+        expected = " or ".join(map(repr, CLUSTER_CONDITIONS)) if absent else _EXPECTED_CONDITION
         raise invalid_word(
             first,
             expected,
@@ -132,7 +133,7 @@ def _expect(line: Line) -> Expect:
 
 def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
     """Parse `TARGETS [not] STATE` into (state, targets, negated). In `n1 leader`, the last word is the state."""
-    expected = f"a state: {', '.join(NODE_STATES)}"
+    expected = f"a node state ({', '.join(NODE_STATES)})"
     limit_index = next(
         (position for position, word in enumerate(line.words) if word.key in _DURATION_WORDS), len(line.words)
     )
@@ -169,7 +170,7 @@ VERBS = (
         usage="every 5s [for 1min] COMMAND",
         group="script",
         undo="stop repeating",
-        help="Run a command now and repeat it at this interval until healed.",
+        help="Run a command now and repeat it at this interval; 'heal' stops it.",
         example="every 5s pause any 1s",
     ),
     Verb(
@@ -181,6 +182,6 @@ VERBS = (
         danger="none",
         example="expect leader within 2s",
         words=("no", *CLUSTER_CONDITIONS, "T", "not", *NODE_STATES, "within", "for"),
-        help="Fail the run unless the condition becomes true (within) or stays true (for).",
+        help="Fail the run unless the condition becomes true ('within') or stays true ('for').",
     ),
 )

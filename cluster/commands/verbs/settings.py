@@ -69,7 +69,7 @@ VERBS = (
         usage="tune [FIELD VALUE …]",
         group="protocol",
         danger="reversible",
-        help=f"Set on all running nodes: {', '.join(TUNABLE_FIELDS)}.",
+        help=f"Tune all running nodes. Fields: {', '.join(TUNABLE_FIELDS)}.",
         example="tune threshold 12",
         undo="restore the previous values",
     ),

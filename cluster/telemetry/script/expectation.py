@@ -21,7 +21,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 WRITES_STOPPED_US: Micros = 1 * SECOND
 CHECK_NAME = "expectations"
-CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended first")
+CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended before this check finished")
 # How early a line may arrive in a live lab, relative to an earlier line.
 _JITTER_US: Micros = 25 * MS
 
@@ -195,7 +195,7 @@ def _describe_nodes(expect: Expect, view: ClusterView) -> str:
     by_state: dict[str, list[NodeId]] = {}  # grouped, because `all` may be fifty nodes
     for node in expect.targets:
         if expect.what == "suspected":
-            state = "suspected by {} of {} others".format(*_count_suspicions(view, node))
+            state = "suspected by {} of {} other nodes".format(*_count_suspicions(view, node))
         else:
             state = _process_state(view, node)
         by_state.setdefault(state, []).append(node)

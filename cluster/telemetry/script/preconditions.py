@@ -39,7 +39,7 @@ def select_restart_targets(
         return targets
     if _GROUPS.issuperset(requested.targets):
         raise Needless("no node is down")
-    raise UsageError(f"{_with_verb(resolved.targets)} not down: use crash first, or resume for a paused node")
+    raise UsageError(f"{_with_verb(resolved.targets)} not down: use 'crash' first, or use 'resume' for a paused node")
 
 
 def select_resume_targets(
@@ -69,13 +69,13 @@ def check_wipe(wipe: model.Wipe, with_process: Container[NodeId]) -> None:
     """Raise `UsageError` if a target still has a process."""
     up = [node for node in wipe.targets if node in with_process]
     if up:
-        raise UsageError(f"{_with_verb(up)} still running: use crash before wipe")
+        raise UsageError(f"{_with_verb(up)} still running: use 'crash' before 'wipe'")
 
 
 def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
     """Raise `Needless` if the target is the leader, or `UsageError` unless it is a single voter."""
     if len(transfer.targets) != 1:
-        raise UsageError(f"transfer takes one node, got {len(transfer.targets)}")
+        raise UsageError(f"'transfer' takes one node, got {len(transfer.targets)}")
     target = transfer.targets[0]
     if roster.leader == target:
         raise Needless(f"{target} is already the leader")
@@ -86,7 +86,7 @@ def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
 def check_replace(change: model.Replace, view: ClusterView) -> None:
     """Raise `UsageError` unless the target is a single voter."""
     if len(change.targets) != 1:
-        raise UsageError(f"replace takes one voter at a time, got {len(change.targets)}")
+        raise UsageError(f"'replace' takes one voter at a time, got {len(change.targets)}")
     initial_voters = view.lab.voters if view.lab else ()
     if change.targets[0] not in (future_voters(view.group.membership) if view.group else initial_voters):
         raise UsageError(f"cannot replace {change.targets[0]}: it is not a voter")

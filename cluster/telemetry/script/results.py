@@ -21,7 +21,7 @@ from cluster.telemetry.script.schedule import executed_command
 
 VALUES_MAX = 20  # distinct values of a repeated `get`
 NO_RESPONSE = CommandResult(CommandOutcome.NO_RESPONSE, "no response before the run ended")
-NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line")
+NOT_RUN = CommandResult(CommandOutcome.NOT_RUN, "the run ended before this line was reached")
 _PRECEDENCE = (
     CommandOutcome.MISSED,
     CommandOutcome.MET,

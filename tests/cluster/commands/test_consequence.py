@@ -17,7 +17,7 @@ FIFTY = Roster(nodes=tuple(f"n{n}" for n in range(1, 51)), voters=tuple(f"n{n}" 
 
 def _lost(after: int, voters: int = 5, needed: int = 3, back: str = "the fault ends") -> str:
     return (
-        f"Quorum will be lost: at most {after} of {voters} voters stay connected, and {needed} are needed. "
+        f"Quorum will be lost: at most {after} of {voters} voters will stay connected, and {needed} are needed. "
         f"No write can commit until {back}."
     )
 
@@ -40,7 +40,8 @@ def _unstored(after: int, back: str = "the fault ends") -> str:
         (
             FIVE,
             "pause all",
-            "Quorum will be lost: no voter is left, and 3 are needed. No write can commit until the fault ends.",
+            "Quorum will be lost: no voters will be available, and 3 are needed. "
+            "No write can commit until the fault ends.",
         ),
         (FIVE, "cut minority | rest", None),
         (FIVE, "cut n1 n2 | n3 n4 | n5", _lost(2)),
@@ -99,9 +100,9 @@ def test_no_warning_if_the_quorum_is_already_lost() -> None:
 @pytest.mark.parametrize(
     ("asked", "part"),
     [
-        ("wipe n1", "Erases the log, term and vote of n1. After a restart it may vote twice in one term"),
-        ("wipe n1 n2", "Erases the logs, terms and votes of n1, n2. After a restart a node may vote twice"),
-        ("wipe n1 n2 n4", "Erases the disks of n1, n2, n4: a quorum (3 of 5 voters). Acknowledged writes will be lost"),
+        ("wipe n1", "Erases the log, term and vote of n1. After a restart, the node may vote twice in one term"),
+        ("wipe n1 n2", "Erases the logs, terms and votes of n1, n2. After a restart, a node may vote twice"),
+        ("wipe n1 n2 n4", "Erases the disks of n1, n2, n4, a quorum (3 of 5 voters). Acknowledged writes will be lost"),
         ("wipe n6", "Erases the disk of n6. This cannot be undone."),
         ("wipe n6 n7", "Erases the disks of n6, n7. This cannot be undone."),
         ("reset", "Deletes all data on every node"),

@@ -82,14 +82,18 @@ def test_comment_start_is_recognized(line: str, command: m.Command | None) -> No
         ("   crash n1", "4: a line must start with a time, as in 'at 3.0 pause leader 2s'"),
         ("at", "1: a line must start with a time, as in 'at 3.0 pause leader 2s'"),
         ("at 3", "5: incomplete command: expected a command"),
-        ("at soon crash n1", "4: 'soon' is not a time in seconds, such as 3 or 3.5, up to a day"),
-        ("at -1 crash n1", "4: '-1' is not a time in seconds, such as 3 or 3.5, up to a day"),
-        ("at 1,500 crash n1", "4: '1,500' is not a time in seconds, such as 3 or 3.5, up to a day (write 1.5 or 1500)"),
-        ("at +1s crash n1", "4: '+1s' is not a time in seconds, such as 3 or 3.5, up to a day"),
-        ("at 25h crash n1", "4: '25h' is not a time in seconds, such as 3 or 3.5, up to a day"),
+        ("at soon crash n1", "4: invalid time 'soon': expected seconds, such as 3 or 3.5 (maximum 24h)"),
+        ("at -1 crash n1", "4: invalid time '-1': expected seconds, such as 3 or 3.5 (maximum 24h)"),
+        (
+            "at 1,500 crash n1",
+            "4: invalid time '1,500': expected seconds, such as 3 or 3.5 (maximum 24h) (write 1.5 or 1500)",
+        ),
+        ("at +1s crash n1", "4: invalid time '+1s': expected seconds, such as 3 or 3.5 (maximum 24h)"),
+        ("at 25h crash n1", "4: invalid time '25h': expected seconds, such as 3 or 3.5 (maximum 24h)"),
         (
             "at 3 pause ledaer",
-            "12: 'ledaer' is not a node (n1, n2 …) or a role (leader, followers, rest …) (did you mean 'leader'?)",
+            "12: invalid argument 'ledaer': expected a node (n1, n2 …) or a role (leader, followers, rest …) "
+            "(did you mean 'leader'?)",
         ),
         ("at 3.0   stop n1", "10: unknown command 'stop' (did you mean 'pause'?)"),
         ("at 3 loss n1", "13: incomplete command: expected a percentage such as 20%"),
@@ -105,9 +109,9 @@ def test_error_gives_file_line_column_and_reason(line: str, reason: str) -> None
 
 def test_very_long_time_is_rejected_with_a_shortened_message() -> None:
     (error,) = _refused(f"at {'9' * 400} crash n1")
-    assert error.startswith("drill.txt:1:4: '999")
+    assert error.startswith("drill.txt:1:4: invalid time '999")
     assert "9…9" in error
-    assert "is not a time" in error
+    assert "invalid time" in error
 
 
 def test_all_errors_are_reported_and_nothing_runs() -> None:

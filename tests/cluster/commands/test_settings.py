@@ -51,12 +51,12 @@ def test_every_field_is_settable_and_keeps_its_type(field: str) -> None:
 @pytest.mark.parametrize(
     ("field", "value", "wanted"),
     [
-        ("pre_vote", "maybe", "on or off"),
-        ("heartbeat_us", "50", "a duration such as 150ms, between 1ms and 1h"),
-        ("heartbeat_us", "0ms", "a duration such as 150ms, between 1ms and 1h"),
-        ("interval_us", "1us", "a duration such as 150ms, between 1ms and 1h"),
-        ("timeout_us", "2h", "a duration such as 150ms, between 1ms and 1h"),
-        ("decider", "phi", ", ".join(DETECTOR_NAMES)),
+        ("pre_vote", "maybe", "'on' or 'off'"),
+        ("heartbeat_us", "50", "a duration between 1ms and 1h, such as 150ms"),
+        ("heartbeat_us", "0ms", "a duration between 1ms and 1h, such as 150ms"),
+        ("interval_us", "1us", "a duration between 1ms and 1h, such as 150ms"),
+        ("timeout_us", "2h", "a duration between 1ms and 1h, such as 150ms"),
+        ("decider", "phi", "one of " + ", ".join(DETECTOR_NAMES)),
         ("inflight_max", "0.5", "a whole number between 1 and 4096"),
         ("fanout", "2.7", "a whole number between 1 and 100"),
         ("fanout", "1000", "a whole number between 1 and 100"),
@@ -69,8 +69,8 @@ def test_every_field_is_settable_and_keeps_its_type(field: str) -> None:
 def test_unusable_value_is_rejected(field: str, value: str, wanted: str) -> None:
     with pytest.raises(UsageError) as refused:
         validate_setting(Word(field, 5), Word(value, 20))
-    assert str(refused.value) == f"column 20: {value!r} is not a valid value for {field}: {wanted}"
-    with pytest.raises(UsageError, match=f"^'{value}' is not a valid value for {field}: {wanted}$"):
+    assert str(refused.value) == f"column 20: invalid argument {value!r}: expected {wanted}"
+    with pytest.raises(UsageError, match=f"^invalid value '{value}' for {field}: expected {wanted}$"):
         with_setting(Policy(), field, value)
 
 

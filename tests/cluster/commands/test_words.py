@@ -50,7 +50,7 @@ def test_words_are_bounded() -> None:
 def test_errors_name_the_column_and_what_was_expected() -> None:
     assert (
         str(invalid_word(Word("ringg", 5), "a shape", ("ring",)))
-        == "column 5: 'ringg' is not a shape (did you mean 'ring'?)"
+        == "column 5: invalid argument 'ringg': expected a shape (did you mean 'ring'?)"
     )
     assert str(incomplete_command("cut n1  ", "'|'")) == "column 7: incomplete command: expected '|'"
     assert isinstance(incomplete_command("", ""), IncompleteCommand)

@@ -206,7 +206,7 @@ def test_unknown_id_is_rejected_with_the_active_ids() -> None:
 
 def test_fault_without_links_is_rejected_and_uses_no_id() -> None:
     leases = LeaseTable()
-    with pytest.raises(UsageError, match=r"^loss n1 > n1 20% affects no link"):
+    with pytest.raises(UsageError, match=r"^loss n1 > n1 20% does not affect any network link"):
         _grant(leases, "loss n1>n1 20%")
     assert _grant(leases, "pause n1").id == 1
 
@@ -215,7 +215,7 @@ def test_leases_are_bounded() -> None:
     leases = LeaseTable()
     for _ in range(LEASES_MAX):
         _grant(leases, "loss n1>n2 1%")
-    with pytest.raises(UsageError, match="limit of 256 active faults"):
+    with pytest.raises(UsageError, match=rf"too many active faults \(maximum {LEASES_MAX}\)"):
         _grant(leases, "pause n1")
     leases.end(1)
     assert _grant(leases, "pause n1").id == LEASES_MAX + 1

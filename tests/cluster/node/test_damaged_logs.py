@@ -78,7 +78,10 @@ def test_missing_last_segment_is_detected(data: Path, node: str) -> None:
     *_, before, last = segment_files.list_segments(data / node)
     last.unlink()
     refused = refusal(data / node)
-    assert (refused.path, refused.reason) == (str(before), "the next segment is missing")
+    assert (refused.path, refused.reason) == (
+        str(before),
+        "the log continues in another segment file, which is missing",
+    )
 
 
 def test_snapshot_without_a_log_is_rejected(data: Path) -> None:

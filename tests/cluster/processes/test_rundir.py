@@ -86,7 +86,7 @@ def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
     one = rundir.make(base)
     assert rundir.find(base) == one.path
     assert rundir.find(base, one.name) == rundir.find(base, str(one.path)) == one.path
-    with pytest.raises(UsageError, match=f"no lab 'nosuch' is running; running labs: {one.name}"):
+    with pytest.raises(UsageError, match=f"no running lab matches 'nosuch'; running labs: {one.name}"):
         rundir.find(base, "nosuch")
     other = rundir.make(base)
     _age(one.path, 60)

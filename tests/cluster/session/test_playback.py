@@ -114,7 +114,7 @@ def test_invalid_length_in_the_last_frame_ends_the_recording(tmp_path: Path) -> 
     first, second, _, _ = _frames()
     recording = Recording(_file(tmp_path, first, second, b"\xff\xff\xff\xff and no frame after it"))
     assert recording.note.endswith(
-        f"damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
+        f"recording is damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
     )
     assert _all(recording) == EVENTS[:5]
 
@@ -124,7 +124,7 @@ def test_run_of_zeros_counts_as_one_damaged_frame(tmp_path: Path) -> None:
     first, second, third, fourth = _frames()
     recording = Recording(_file(tmp_path, first, second, bytes(100_000)))
     assert recording.note.endswith(
-        f"a.flt: damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
+        f"a.flt: recording is damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
     )
     assert _all(recording) == EVENTS[:5]
     recording = Recording(_file(tmp_path, first, second, bytes(100_000), third, fourth))

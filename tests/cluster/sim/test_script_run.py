@@ -92,11 +92,11 @@ def test_repeated_command_resolves_roles_each_time() -> None:
         ),
         (
             "at 1 expect n2 suspected within 1s",
-            "expect n2 suspected within 1s: after 1.0 s n2 is suspected by 0 of 4 others",
+            "expect n2 suspected within 1s: after 1.0 s n2 is suspected by 0 of 4 other nodes",
         ),
         (  # only the isolated n2 suspects n3
             "at 1 isolate n2 for 5s\nat 3 expect n3 suspected within 1s",
-            "expect n3 suspected within 1s: after 1.0 s n3 is suspected by 1 of 4 others",
+            "expect n3 suspected within 1s: after 1.0 s n3 is suspected by 1 of 4 other nodes",
         ),
         ("at 1 pause n2 5s\nat 2 expect all up within 1s", _ALL_UP),
         ("at 1 expect n2 down within 1s", "expect n2 down within 1s: after 1.0 s n2 is up"),

@@ -150,7 +150,7 @@ def test_large_batches_are_split_into_records() -> None:
     ("wrong", "reason"),
     [
         ([persist(1, 2, b"a")], "follows entry"),
-        ([persist(1, 1, b"a"), persist(2, 9, b"b", cut=9)], "truncation at entry 9"),
+        ([persist(1, 1, b"a"), persist(2, 9, b"b", cut=9)], "cannot truncate at entry 9"),
         ([persist(1, 1, b"a", term=2), persist(2, 2, b"b", term=1)], "from 2 to 1"),
     ],
 )
@@ -246,7 +246,7 @@ def test_origin_that_contradicts_the_earlier_log_is_rejected() -> None:
     replay = wal.Replay()
     replay.apply_segment(segment([[persist(1, 1, b"a")]]), "1", last=False)
     writer = WalWriter(SALT, 2, wal.Origin(7, 1, HardState(1, "n1")))
-    with pytest.raises(CorruptLog, match="follows entry 1"):
+    with pytest.raises(CorruptLog, match=r"does not match the previous segment \(last entry 1"):
         replay.apply_segment(wal.SegmentHeader(2, 3, SALT).encode() + writer.encode_origin(), "2", last=True)
 
 

@@ -183,7 +183,7 @@ def test_lost_write_is_a_permanent_violation() -> None:
 def test_acked_check_is_unknown_while_the_cluster_is_unreadable(counts: list[AckedCountResult]) -> None:
     bench = Bench()
     bench.judges.report_acked_counts(counts, 5)
-    assert bench.light("acked")[:2] == ("unknown", "the cluster could not be read after the heal")
+    assert bench.light("acked")[:2] == ("unknown", "the cluster could not be read after the faults were healed")
     assert bench.all_of(AckedCounted) == []
     bench.judges.report_acked_counts([_counted(42)], 6)
     assert bench.light("acked")[:2] == ("ok", "all 42 present")

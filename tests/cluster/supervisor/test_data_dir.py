@@ -39,7 +39,8 @@ def test_next_lab_has_the_same_nodes_and_initial_voters(tmp_path: Path) -> None:
         assert (
             data_dir.apply_stored_membership(spec) == spec
         )  # idempotent: both the UI process and the supervisor call it
-    wants = f"{tmp_path} holds a lab of 7 nodes (initial voters: 3): use -n 7 --voters 3, or omit -n and --voters"
+    wants = f"{tmp_path} contains data for a lab with 7 nodes (initial voters: 3): "
+    wants += "use -n 7 --voters 3, or omit -n and --voters"
     for other in (asked(tmp_path, 5), asked(tmp_path, 7, 5), asked(tmp_path, 0, 1)):
         with pytest.raises(UsageError) as refused:
             data_dir.apply_stored_membership(other)

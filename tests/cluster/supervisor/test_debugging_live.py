@@ -126,10 +126,10 @@ async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: 
 
 async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugger) -> None:
     for line, said in (
-        ("back", "cannot go back"),
+        ("back", "cannot step back"),
         ("late m1 5ms", "not delay it"),
-        ("blame", "cannot go back"),
-        ("future b", "cannot go back"),
+        ("blame", "cannot step back"),
+        ("future b", "cannot step back"),
         ("break on crash", "cannot break on 'crash'"),
         ("break on RequestVot", "column 10"),
         ("drop", "'to VoteResponse'"),

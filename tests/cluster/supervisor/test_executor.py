@@ -103,14 +103,14 @@ async def test_command_rejected_at_the_fault_limit_changes_nothing(lab: FakeLab)
     lab.order("pause n2")
     for _ in range(LEASES_MAX - 1):
         lab.order("pause n3 1h")
-    assert f"{LEASES_MAX} active faults" in lab.refused("crash n2")
+    assert f"active faults (maximum {LEASES_MAX})" in lab.refused("crash n2")
     assert len(lab.lab.leases) == LEASES_MAX
     assert lab.process("n2") == "paused"
     assert lab.all_of(FaultEnded) == []
 
 
 async def test_restart_applies_only_to_down_nodes(lab: FakeLab) -> None:
-    assert lab.refused("restart n1,n2") == "n1, n2 are not down: use crash first, or resume for a paused node"
+    assert lab.refused("restart n1,n2") == "n1, n2 are not down: use 'crash' first, or use 'resume' for a paused node"
     lab.order("crash n1")
     assert lab.order("restart all") == "restarting n1 from disk"
     assert [ended.why for ended in lab.all_of(FaultEnded)] == ["undone"]
@@ -177,14 +177,14 @@ async def test_node_started_during_a_freeze_is_frozen(lab: FakeLab) -> None:
 
 async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: FakeLab) -> None:
     lab.order("pause n4")
-    assert lab.order("freeze") == "lab frozen; use resume to continue"
+    assert lab.order("freeze") == "lab frozen; use 'resume' to continue"
     assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
     assert [node for node in lab.lab.members.nodes if lab.process(node) == "paused"] == ["n4"], (
         "the others are what they were"
     )
     assert lab.children.sent.count(("c1.1", "SIGSTOP")) == 1
-    assert lab.refused("freeze") == "the lab is already frozen: use resume to continue"
-    assert lab.refused("put a b") == "the lab is frozen: run resume first"
+    assert lab.refused("freeze") == "the lab is already frozen: use 'resume' to continue"
+    assert lab.refused("put a b") == "the lab is frozen: run 'resume' first"
     lab.order("thaw")
     assert [node for node in lab.lab.members.nodes if lab.process(node) == "paused"] == ["n4"]
     assert lab.refused("thaw").startswith("the lab is not frozen")
@@ -195,7 +195,7 @@ async def test_undo_ends_only_the_operators_own_faults(lab: FakeLab) -> None:
     lab.order("pause n1", "ada")
     lab.order("pause n2", "bob")
     assert lab.order("undo", "ada") == "ended #1 pause n1"
-    assert lab.refused("undo", "ada") == "nothing to undo: you have no active faults or tunings"
+    assert lab.refused("undo", "ada") == "nothing to undo: you have no active faults or tuning changes"
     assert (lab.process("n1"), lab.process("n2")) == ("up", "paused")
     assert lab.order("heal", "ada") == "ended #2 pause n2"  # heal ends every operator's faults
 
@@ -218,7 +218,7 @@ async def test_heal_summarizes_many_faults_in_one_line(lab: FakeLab) -> None:
 async def test_wipe_requires_a_down_node(lab: FakeLab, tmp_path: Path) -> None:
     disk = tmp_path / "nodes" / "n2"
     (disk / "0001.wal").write_bytes(b"x")
-    assert lab.refused("wipe n2") == "n2 is still running: use crash before wipe"
+    assert lab.refused("wipe n2") == "n2 is still running: use 'crash' before 'wipe'"
     lab.order("crash n2")
     assert lab.order("wipe n2") == "wiped n2"
     assert list(disk.iterdir()) == []
@@ -229,9 +229,9 @@ async def test_wipe_requires_a_down_node(lab: FakeLab, tmp_path: Path) -> None:
 
 async def test_transfer_takes_one_other_voter(lab: FakeLab) -> None:
     assert lab.ask("transfer n1").outcome is CommandOutcome.NEEDLESS
-    assert lab.refused("transfer followers") == "transfer takes one node, got 4"
+    assert lab.refused("transfer followers") == "'transfer' takes one node, got 4"
     lab.order("freeze")
-    assert lab.refused("transfer n2") == "the lab is frozen: run resume first"
+    assert lab.refused("transfer n2") == "the lab is frozen: run 'resume' first"
 
 
 async def test_added_node_is_available_to_the_next_command(lab: FakeLab) -> None:

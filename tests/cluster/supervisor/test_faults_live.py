@@ -173,7 +173,7 @@ async def test_wipe_requires_a_down_node_and_empties_its_disk(labs: Labs) -> Non
     lab = await labs.open()
     refused = await lab.ask("wipe n2")
     assert not refused.ok
-    assert "use crash before wipe" in refused.answer
+    assert "use 'crash' before 'wipe'" in refused.answer
     await lab.order("crash n2")
     await lab.until(lambda view: _process(view, "n2") == "down")
     disk = lab.session.run_dir / "nodes" / "n2"

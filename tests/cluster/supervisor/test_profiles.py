@@ -108,8 +108,8 @@ def test_voters_are_the_first_nodes(nodes: int, voters: int, named: int) -> None
     [
         ({"nodes": 0}, "a lab must have 1 to 100 nodes, not 0"),
         ({"nodes": 101}, "a lab must have 1 to 100 nodes, not 101"),
-        ({"nodes": 3, "voters": 4}, "invalid number of voters for 3 nodes: 4"),
-        ({"voters": -1}, "invalid number of voters for 5 nodes: -1"),
+        ({"nodes": 3, "voters": 4}, "invalid voter count 4 for a lab of 3 nodes"),
+        ({"voters": -1}, "invalid voter count -1 for a lab of 5 nodes"),
         ({"profile": "lam"}, "unknown profile 'lam' (did you mean 'lan'?)"),
         ({"workload_rate": -1.0}, "the workload rate must be 0 to 100000 operations per second, not -1"),
         ({"workload_rate": float("nan")}, "the workload rate must be 0 to 100000 operations per second, not nan"),

@@ -25,7 +25,8 @@ def test_operation_is_described_with_short_names():
 def test_lost_writes_are_described_with_one_example():
     detail = ViolationDetail(key="slot/403af0/c1.1/17", values=("18", None), lost=2)
     assert (
-        describe_check(violated(detail)) == "2 acknowledged writes lost. Example: c1 wrote 18 to key 17, found nothing."
+        describe_check(violated(detail))
+        == "2 acknowledged writes lost. Example: c1 wrote 18 to key 17, but a later read returned no value."
     )
 
 

@@ -130,7 +130,7 @@ def test_the_same_verdict_in_three_formats(tmp_path: Path) -> None:
         ("{:type :ok}", [], "history:1: record has no `process`"),
         ("nothing\nknown", [], "history:1: unrecognized format in 'nothing': expected one of jsonl, edn, jepsen-log"),
         (GOOD, ["--format", "edn"], "history:1: INFO is not an operation map"),
-        (GOOD.replace(":cas\t[4 1]", ":cas\t[4"), [], "history:11: [ is never closed"),
+        (GOOD.replace(":cas\t[4 1]", ":cas\t[4"), [], "history:11: '[' is never closed"),
         (
             '{"type": "invoke", "process": 1, "f": "get", "key": "x"}',
             ["--model", "register"],
@@ -205,6 +205,16 @@ def test_common_encodings_and_layouts_are_accepted(tmp_path: Path, capsys: pytes
         assert "line 16" in capsys.readouterr().out
 
 
+@pytest.mark.parametrize(
+    ("field", "label"),
+    [("latency", "unknown field `latency`"), ("ts", "unknown field `ts`, so records are checked in file order")],
+)
+def test_unknown_fields_are_reported(tmp_path, capsys, field, label):
+    records = [{"type": kind, "process": 0, "f": "write", "value": 1, field: 3} for kind in ("invoke", "ok")]
+    assert check(tmp_path, "\n".join(map(json.dumps, records))) == 0
+    assert f"skipped: {label} (2)" in " ".join(capsys.readouterr().out.split())
+
+
 def test_skipped_records_are_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(tmp_path, GOOD) == 0
     assert "skipped: nemesis records (1), lines without an operation (1)" in capsys.readouterr().out.replace("\n", " ")
@@ -223,7 +233,7 @@ def test_several_histories_exit_with_the_most_severe_code(tmp_path: Path, capsys
     for names, code in codes.items():
         assert run(["check", *(paths[name] for name in names)]) == code
     captured = capsys.readouterr()
-    assert captured.err.count("broken:1: { is never closed") == 2
+    assert captured.err.count("broken:1: '{' is never closed") == 2
     assert captured.out.count("LINEARIZABLE  (9 operations") == 6
     assert run(["check", "--json", *paths.values()]) == 1
     document = json.loads(capsys.readouterr().out)
@@ -339,7 +349,7 @@ def test_report_suggests_a_consistent_initial_value(tmp_path: Path, capsys: pyte
 
 @pytest.mark.parametrize(
     ("value", "said"),
-    [("abc", "'\"abc\"'"), ("[1", "[ is never closed"), ("", "found 0"), ("1 2", "found 2")],
+    [("abc", "'\"abc\"'"), ("[1", "'[' is never closed"), ("", "found 0"), ("1 2", "found 2")],
 )
 def test_invalid_initial_value_is_rejected(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], value: str, said: str
@@ -351,7 +361,7 @@ def test_invalid_initial_value_is_rejected(
 def test_initial_value_must_support_append(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     appended = '{"type":"invoke","process":1,"f":"append","key":"k","value":1}'
     assert check(tmp_path, appended, "--initial", "5") == 2
-    assert "value 5 is not a list" in capsys.readouterr().err
+    assert "value 5: expected a list" in capsys.readouterr().err
 
 
 # ---- lab recordings --- ----------------------------------------------------------------------------------------------

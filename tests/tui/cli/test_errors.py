@@ -113,7 +113,7 @@ def test_without_a_lab_attach_says_how_to_start_one(
     monkeypatch.setattr("cluster.processes.rundir._default_bases", lambda: [tmp_path / "labs"])
     monkeypatch.setattr("cluster.processes.rundir.SOCKET_PATH_BYTES_MAX", 1_000)
     assert run(["attach", *named]) == USAGE
-    assert capsys.readouterr().err == "faultline: no lab is running: start one with faultline live --keep\n"
+    assert capsys.readouterr().err == "faultline: no lab is running: start one with `faultline live --keep`\n"
 
 
 @pytest.mark.parametrize("columns", [80, 0], ids=["terminal", "of unknown size"])

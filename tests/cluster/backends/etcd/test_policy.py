@@ -44,7 +44,7 @@ PART = "milliseconds, or a fraction of the timeout such as T/3"
         ({"timers_ms": {"heartbeat": "T/0"}}, f"timers_ms.heartbeat: expected {PART}, not 'T/0'"),
         ({"timers_ms": {"spread": "2"}}, "timers_ms.spread: expected narrow or wide, not '2'"),
         ({"policy": {"pre_vot": "on"}}, "policy: unknown field 'pre_vot' (did you mean 'pre_vote'?)"),
-        ({"policy": {"pre_vote": "perhaps"}}, "'perhaps' is not a valid value for pre_vote: on or off"),
+        ({"policy": {"pre_vote": "perhaps"}}, "invalid value 'perhaps' for pre_vote: expected 'on' or 'off'"),
     ],
 )
 def test_invalid_options_are_rejected_in_one_line(options: dict[str, Any], said: str) -> None:

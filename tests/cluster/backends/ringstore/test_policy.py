@@ -25,10 +25,10 @@ def test_timers_are_scaled_and_settings_are_parsed() -> None:
         ({"policy": {"hint": "off"}}, "unknown field 'hint' (did you mean 'hints'?)"),
         ({"policy": {"hints": "disk"}}, "policy.hints: invalid value 'disk' (choose from memory, durable, off)"),
         ({"policy": {"factor": "many"}}, "policy.factor: expected a replication factor such as 3"),
-        ({"count": 3, "policy": {"factor": "4"}}, "policy.factor: 4 replicas need 4 nodes, but there are 3"),
+        ({"count": 3, "policy": {"factor": "4"}}, "policy.factor: 4 replicas need 4 nodes, but the backend has only 3"),
         (
             {"count": 5, "policy": {"factor": "eu:3 us:3"}},
-            "policy.factor: 3 replicas need 3 nodes, but data center us has 2",
+            "policy.factor: 3 replicas need 3 nodes, but data center us has only 2",
         ),
         ({"policy": {"factor": "eu:3 eu:3"}}, "policy.factor: expected each data center to be named once"),
         ({"policy": {"factor": "3 us:3"}}, "policy.factor: expected each data center to be named once"),

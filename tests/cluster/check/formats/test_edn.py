@@ -64,20 +64,20 @@ READ = {
 REFUSED = {
     '"\\ud83d"': "line 1: unpaired surrogate in a string",
     "1e400": "line 1: number out of range: 1e400",
-    "[1 2": "line 1: [ is never closed",
-    "\n\n{:a 1": "line 3: { is never closed",
+    "[1 2": "line 1: '[' is never closed",
+    "\n\n{:a 1": "line 3: '{' is never closed",
     "[1\n2}": "line 2: unexpected }, expected ]",
     ")": "line 1: unexpected )",
     "[1 #_]": "line 1: unexpected ], expected a value after #_",
     "[#tag]": "line 1: unexpected ], expected a value after #tag",
-    "#tag": "line 1: #tag is never closed",
+    "#tag": "line 1: '#tag' is never closed",
     "{:a}": "line 1: a map key has no value",
     "{:a 1 :a 2}": "line 1: duplicate key in a map",
     '"no end': "line 1: unterminated string or stray character",
     '"a\\qb"': "line 1: unknown escape \\q in a string",
     "9" * 5_000: "line 1: a number has more than 4300 digits",
-    "[" * (DEPTH_MAX + 1): f"line 1: nested deeper than {DEPTH_MAX}",
-    "#_" * (DEPTH_MAX + 1): f"line 1: nested deeper than {DEPTH_MAX}",
+    "[" * (DEPTH_MAX + 1): f"line 1: value is nested deeper than {DEPTH_MAX} levels",
+    "#_" * (DEPTH_MAX + 1): f"line 1: value is nested deeper than {DEPTH_MAX} levels",
     "[1\n \u22125]": (
         "line 2: \u22125: invalid character \u2212 (U+2212) in a number or name; use double quotes for strings"
     ),
@@ -140,7 +140,7 @@ def test_sequence_items_match_standalone_parsing_and_have_line_numbers() -> None
         assert [line - opening.count("\n") for _, line in found] == [1, 2, 4, 5, 6, 7, 8, 9, 10]
     with pytest.raises(EdnError, match="line 2: duplicate key in a map"):
         list(parse_items("[\n{:a 1 :a 2}]"))
-    with pytest.raises(EdnError, match=r"line 2: \[ is never closed"):
+    with pytest.raises(EdnError, match=r"line 2: '\[' is never closed"):
         list(parse_items("\n[{:a 1}\n{:b 2}"))
 
 

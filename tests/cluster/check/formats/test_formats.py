@@ -151,7 +151,7 @@ MALFORMED = {
     "edn: no process": ("{:type :ok :f :read}", 1, "no `process`"),
     "edn: index": ('{:type :ok :process 1 :f :read :index "a"}', 1, "index is not an integer"),
     "log: type": ("\nINFO  jepsen.util - 4  :invok  :cas  [2 4]", 2, "unknown type 'invok'"),
-    "log: columns": ("INFO  jepsen.util - 4  :invoke", 1, "expected process, :type, :f and value"),
+    "log: columns": ("INFO  jepsen.util - 4  :invoke", 1, "expected the columns process, :type, :f and value"),
     "log: value": ("INFO  jepsen.util - 4  :invoke  :cas  [2 4", 1, "never closed"),
     "one record an operation": (
         '{"client": 1, "op": "read", "key": "x", "end": 2}',

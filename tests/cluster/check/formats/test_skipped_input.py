@@ -66,7 +66,7 @@ def test_error_text_may_span_lines() -> None:
     entries = read(WRITTEN + error, "", passed)
     assert [entry.error for entry in entries[-2:]] == ["clj-http: status 500\t{:status 500}", ""]
     assert passed == {"lines of errors": 2}
-    with pytest.raises(Malformed, match="not an operation"):
+    with pytest.raises(Malformed, match="invalid operation"):
         read(WRITTEN + error.replace("  no leader", "1;:ok;:read;2"))
 
 
@@ -98,7 +98,7 @@ def test_colourized_input_is_parsed() -> None:
 
 def test_continuation_line_requires_an_error() -> None:
     failed = "1\t:fail\t:read\tnil\n"
-    with pytest.raises(Malformed, match="not an operation") as refused:
+    with pytest.raises(Malformed, match="invalid operation") as refused:
         read(f"{WRITTEN}{failed}1;ok;read;2\n")
     assert refused.value.line == 5
 
@@ -141,10 +141,10 @@ def test_logger_format_of_2018_is_parsed() -> None:
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
-        ("2026 INFO [worker 1] jepsen.util: 1;:ok;:read;1", "expected process"),
-        ("2026 INFO [worker 1] jepsen.util: 1 :ok", "expected process"),
-        ("2026 INFO [worker 1] jepsen.util: 1\t: ok\t:read\t1", "expected process"),
-        ("2026 INFO [worker 1] jepsen.util: 1\t", "expected process"),
+        ("2026 INFO [worker 1] jepsen.util: 1;:ok;:read;1", "expected the columns"),
+        ("2026 INFO [worker 1] jepsen.util: 1 :ok", "expected the columns"),
+        ("2026 INFO [worker 1] jepsen.util: 1\t: ok\t:read\t1", "expected the columns"),
+        ("2026 INFO [worker 1] jepsen.util: 1\t", "expected the columns"),
         ("1\t:ok\t:read\t1", "not logged by jepsen.util"),
         ("2026 INFO [runner] jepsen.core: Running test:", "another test starts"),
     ],

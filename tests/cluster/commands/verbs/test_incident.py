@@ -71,33 +71,45 @@ def test_command_is_parsed_with_its_consequence(text: str, command: RunCommand, 
     ("text", "reason"),
     [
         ("drop-response", "column 14: incomplete command: expected a process"),
-        ("drop-response checkout", "column 23: incomplete command: expected '>' and the called process"),
-        ("drop-response checkout | payd", "column 24: '|' is not '>' and the called process"),
+        ("drop-response checkout", "column 23: incomplete command: expected '>' followed by the process being called"),
+        (
+            "drop-response checkout | payd",
+            "column 24: invalid argument '|': expected '>' followed by the process being called",
+        ),
         (
             "drop-response checkout,w1 > payd",
-            "column 15: 'checkout,w1' is not a single process: name one caller and one callee",
+            "column 15: invalid argument 'checkout,w1': expected one process on each side of '>'",
         ),
         ("drop-response checkout > paid", "(did you mean 'payd'?)"),
-        ("drop-response checkout > payd 0", "column 31: '0' is not a number of calls, 1 to 1000"),
-        ("drop-response checkout > payd 1001", "column 31: '1001' is not a number of calls, 1 to 1000"),
+        (
+            "drop-response checkout > payd 0",
+            "column 31: invalid argument '0': expected a number of calls from 1 to 1000",
+        ),
+        (
+            "drop-response checkout > payd 1001",
+            "column 31: invalid argument '1001': expected a number of calls from 1 to 1000",
+        ),
         (
             "drop-response checkout > payd soon",
-            "column 31: 'soon' is not a number of calls, or FIELD=VALUE such as payment=p-01",
+            "column 31: invalid argument 'soon': expected a number of calls, or FIELD=VALUE such as payment=p-01",
         ),
-        ("drop-response checkout > payd payment=,", "column 31: 'payment=,' is not a number of calls, or FIELD=VALUE"),
+        (
+            "drop-response checkout > payd payment=,",
+            "column 31: invalid argument 'payment=,': expected a number of calls, or FIELD=VALUE",
+        ),
         ("drop-response checkout > payd 2 a=b c", "column 37: unexpected argument 'c'"),
         ("hold-response checkout > payd", "column 30: incomplete command: expected a delay such as 800ms"),
-        ("hold-response checkout > payd -1s", "column 31: '-1s' is not a delay such as 800ms"),
-        ("hold-response checkout > payd 2h", "column 31: '2h' is not a delay such as 800ms"),
+        ("hold-response checkout > payd -1s", "column 31: invalid argument '-1s': expected a delay such as 800ms"),
+        ("hold-response checkout > payd 2h", "column 31: invalid argument '2h': expected a delay such as 800ms"),
         ("arm", "column 4: incomplete command: expected a failpoint of this incident"),
         ("arm pay.before@w1 pause 2s", "(did you mean 'pay.before_charge@w1'?)"),
         ("arm pay.before_charge@w1", "column 25: incomplete command: expected pause, crash, term or delay"),
-        ("arm pay.before_charge@w1 kill", "column 26: 'kill' is not pause, crash, term or delay"),
+        ("arm pay.before_charge@w1 kill", "column 26: invalid argument 'kill': expected pause, crash, term or delay"),
         ("arm pay.before_charge@w1 pause", "column 31: incomplete command: expected a duration such as 2s"),
-        ("arm pay.before_charge@w1 crash soon", "column 32: 'soon' is not a duration such as 2s"),
+        ("arm pay.before_charge@w1 crash soon", "column 32: invalid argument 'soon': expected a duration such as 2s"),
         ("arm pay.before_charge@w1 crash 2s 3s", "column 35: unexpected argument '3s'"),
         ("type", "column 5: incomplete command: expected an editor of this run"),
-        ("type w1 hello", "column 6: 'w1' is not an editor of this run (alice, bob)"),
+        ("type w1 hello", "column 6: invalid argument 'w1': expected an editor of this run (alice, bob)"),
         ("type alice", "column 11: incomplete command: expected the text to type"),
         (f"type bob {'a' * 201}", "column 10: text too long: 201 characters (maximum 200)"),
         ("drop-respond checkout > payd", "unknown command 'drop-respond' (did you mean 'drop-response'?)"),
@@ -119,5 +131,5 @@ def test_lab_rejects_incident_verbs_with_a_hint(verb: Verb) -> None:
 
 
 def test_incident_without_failpoints_is_reported() -> None:
-    with pytest.raises(UsageError, match=r"is not a failpoint of this incident \(it has none\)"):
+    with pytest.raises(UsageError, match=r"expected a failpoint of this incident \(it has none\)"):
         parse("arm a.b@w1 crash", incident_dialect(("w1",), {}))

@@ -114,7 +114,7 @@ def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
     assert "n4 starts term 2" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
     driver.press("slash")
     driver.type("n4 king")
-    assert driver.notices[-1].startswith("column 4: 'king' is not an event")
+    assert driver.notices[-1].startswith("column 4: invalid argument 'king': expected an event")
 
 
 def test_next_key_skips_process_starts(driver: Driver) -> None:

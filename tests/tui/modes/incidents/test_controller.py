@@ -248,7 +248,7 @@ def test_command_line_completes_response_faults_and_failpoints() -> None:
 def test_command_line_previews_the_effect() -> None:
     assert typed("drop-response w1 > payd")[0] == "payd handles the next call from w1, but no response arrives."
     assert typed("arm pay.before_charge@w1 crash")[0].startswith("When w1 next reaches pay.before_charge, it crashes")
-    assert all(part in typed("arm pay@w1 crash")[-1] for part in ("column 5: 'pay@w1'", "pay.before_charge@w1"))
+    assert all(part in typed("arm pay@w1 crash")[-1] for part in ("argument 'pay@w1'", "pay.before_charge@w1"))
     assert typed("arm")[-1].startswith("arm FAILPOINT@P pause 2s")
     bench = Bench(with_a_proxy()).press(
         "colon", *("space" if key == " " else key for key in "hold-response w1 > payd 800ms 2"), "enter"
@@ -264,7 +264,11 @@ def test_command_line_uses_the_process_names_of_the_run() -> None:
     prompt = bench.ui.prompt
     assert prompt is not None
     assert prompt.preview == (
-        ("column 7: 'n1' is not a process of this run (w1, w2, fraud, payd, redis) (did you mean 'w1'?)", "warning"),
+        (
+            "column 7: invalid argument 'n1': expected a process of this run (w1, w2, fraud, payd, redis) "
+            "(did you mean 'w1'?)",
+            "warning",
+        ),
     )
     assert bench.press("enter").said == [prompt.preview[0].text]
 
@@ -381,7 +385,7 @@ def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None
     assert bench.ui.of(IncidentState).setting == ""
     assert bench.ui.of(IncidentState).process == "w1"  # the next run has it again
     bench.incident_keys.send_command("pause w1 1s")
-    assert bench.said == ["column 7: 'w1' is not a process: none is running"]
+    assert bench.said == ["column 7: invalid argument 'w1': expected a process, but none is running"]
 
 
 def test_write_prompt_sends_each_completed_word() -> None:
