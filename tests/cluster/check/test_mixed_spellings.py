@@ -83,7 +83,7 @@ def test_different_value_is_a_violation(wrote: str, returned: str) -> None:
 
 @pytest.mark.parametrize("nothing", ['"None"', "null", '"nil"', ":undefined"])
 def test_null_word_is_not_an_unwritten_value(nothing: str) -> None:
-    with pytest.raises(Malformed, match="write nil"):
+    with pytest.raises(Malformed, match="use nil"):
         is_checked("write 1", f"read {nothing}")
     assert is_checked(f"write {nothing}", f"read {nothing}") == LINEARIZABLE
 

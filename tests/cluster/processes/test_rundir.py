@@ -95,7 +95,7 @@ def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
     assert rundir.running_in(base) == [one.path, other.path]
     assert [rundir.find(base, number, numbered=True) for number in "12"] == [one.path, other.path]
     for number, numbered in (("3", True), ("0", True), ("1", False)):
-        with pytest.raises(UsageError, match="no lab"):
+        with pytest.raises(UsageError, match="no running lab matches"):
             rundir.find(base, number, numbered=numbered)
     one.close()
     assert rundir.find(base) == other.path

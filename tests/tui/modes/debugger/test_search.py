@@ -81,7 +81,7 @@ def test_search_finds_messages_inside_folds(driver: Driver) -> None:
     assert driver.step == first
     driver.press("slash")
     driver.type("x")
-    assert "there is no" in driver.notices[-1] or "is not" in driver.notices[-1]
+    assert "there is no" in driver.notices[-1] or "invalid argument" in driver.notices[-1]
 
 
 @pytest.mark.parametrize("text", ["PreVote lost", "vote", "commit 21", "fault"])
