@@ -147,7 +147,7 @@ class View(_ViewTable, frozen=True):
             inverted. A "words" column beside it shows what the user typed.
         cells: Draw each row as one large cell, filled according to its first column. Suits a few dozen rows.
         note: A legend, shown at the bottom if there is room.
-        rules: Display names for violation rules, such as `old_maps = "seconds with stale maps"`.
+        rules: Display names for violation rules, such as `old_maps = "seconds with stale slot maps"`.
     """
 
     title: str = ""

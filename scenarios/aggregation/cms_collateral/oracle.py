@@ -51,14 +51,18 @@ def judge(records: Records, params: RunParams) -> OracleResult:
 
     coverage = {
         "every partner sent its 300 requests": sent_all_requests("partner"),
-        "the visitors returned after the partner traffic": _was_sent_after(histories["again"], histories["partners"])
+        "the visitors sent more requests after the partners finished": _was_sent_after(
+            histories["again"], histories["partners"]
+        )
         and sent_all_requests("visitor"),
         "10 abusers sent 400 requests each": sent_all_requests("abuser"),
         "every admitted request reached the origin exactly once": arrived_exactly_once(history, origin_requests),
     }
     fix_checks = {"every abuser was rate-limited": all(rejected_counts[ip] for ip in ips_by_kind["abuser"])}
     if params.settings["overflow_monitor"] == "on":
-        fix_checks["the alarm fired when the error bound first exceeded 80"] = _alarmed_in_time(records)
+        fix_checks["the alert fired when the sketch's error bound first exceeded 80 requests"] = _alarmed_in_time(
+            records
+        )
     violations = (
         *_rejected_within_quota(rejections, callers),
         *_abusers_over_limit(origin_requests, ips_by_kind["abuser"]),

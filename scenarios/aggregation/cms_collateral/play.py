@@ -35,8 +35,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=10,
         why=(
-            "with four rows, a visitor more often has a counter that no heavy client shares, "
-            "so fewer visitors are rejected, but some still are"
+            "four rows make it less likely that all of a visitor's counters are shared with heavy clients; this "
+            "reduces false rejections but does not eliminate them"
         ),
     ),
     MetamorphicCase(
@@ -44,10 +44,7 @@ METAMORPHIC = (
         overrides={"sketch": "256x4", "update": "conservative"},
         expect="FAIL",
         min_violations=1,
-        why=(
-            "incrementing only the lowest counters reduces overcounting, "
-            "so fewer visitors are rejected, but some still are"
-        ),
+        why="incrementing only the lowest counters reduces overcounting, but some visitors are still rejected",
     ),
     MetamorphicCase(
         name="exact partner counters only",
@@ -55,15 +52,18 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=10,
         why=(
-            "exact counters remove half of the sketch's load, "
-            "but the remaining traffic still averages 83 requests per counter"
+            "counting partners separately halves the traffic in the sketch, but each counter still averages 83 "
+            "requests, close to the limit of 100"
         ),
     ),
     MetamorphicCase(
         name="wider sketch only",
         overrides={"sketch": "2048x4"},
         expect="PASS",
-        why="the error bound falls to 60 requests, and no legitimate client is within 60 requests of its limit",
+        why=(
+            "the wider sketch's error bound is 60 requests, which is too small to push a legitimate client over "
+            "its limit"
+        ),
     ),
     MetamorphicCase(
         name="monitoring only",

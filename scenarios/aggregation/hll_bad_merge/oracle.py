@@ -42,7 +42,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         "the merge covered all 10 shards": [line["shards"] for line in merges] == [SHARD_COUNT],
     }
     finished = {
-        "all users were sent and counted": records.all_clients_finished()
+        "the shards counted every user in the workload": records.all_clients_finished()
         and all({*shard_users} <= counted[shard] for shard, shard_users in expected.items())
     }
     fix_checks = {"a total was published, or the sketches were incompatible": bool(published) or not compatible}

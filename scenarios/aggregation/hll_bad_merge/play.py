@@ -42,10 +42,13 @@ METAMORPHIC = (
         why="each hash seed maps the same user to a different value, so the merge counts each user three times",
     ),
     MetamorphicCase(
-        name="different precisions, folded to the lower one",
+        name="different precisions, converted to the lower precision",
         overrides={"seed": "common", "merge": "fold"},
         expect="PASS",
-        why="folding a sketch gives the same result as counting with fewer registers from the start",
+        why=(
+            "converting a sketch to a lower precision (folding) gives the same result as using that precision "
+            "from the start"
+        ),
     ),
     MetamorphicCase(
         name="two errors that cancel out",
@@ -80,6 +83,9 @@ METAMORPHIC = (
         base="canonical",
         overrides={"seed": "redis", "overlap": "3"},
         expect="PASS",
-        why="PFADD always uses the same seed and precision, so PFMERGE is correct for any overlap",
+        why=(
+            "PFADD always uses the same seed and precision, so PFMERGE is correct even if several shards see the "
+            "same user"
+        ),
     ),
 )

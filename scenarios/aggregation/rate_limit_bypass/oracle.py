@@ -46,7 +46,9 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     finished = {
         "all requests were sent and all clients finished": records.all_clients_finished()
         and _count_requests(sent, planned_counts) == planned_counts,
-        "the remaining Redis keys were recorded": [line["keys"] for line in dump if line["kind"] == "dumped"]
+        "the keys in Redis were recorded at the end of the run": [
+            line["keys"] for line in dump if line["kind"] == "dumped"
+        ]
         == [len(redis_keys)],
     }
     rejected_counts = {

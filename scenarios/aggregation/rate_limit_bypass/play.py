@@ -41,14 +41,20 @@ METAMORPHIC = (
         name="a fifth of the limit per gateway",
         overrides={"limiter": "local_fifth"},
         expect="PASS",
-        why="five limits of 200 add up to the intended 1000, provided that each user's traffic is spread evenly",
+        why=(
+            "five gateways with a limit of 200 each admit the intended 1000 requests, provided that each user's "
+            "traffic is spread evenly"
+        ),
     ),
     MetamorphicCase(
-        name="a fifth per gateway, with a pinned user",
+        name="a fifth of the limit per gateway, with sticky sessions",
         overrides={"limiter": "local_fifth", "carol": "pinned"},
         expect="FAIL",
         min_violations=200,
-        why="sticky sessions keep carol on one gateway, which admits only 200 of her 1000 allowed requests",
+        why=(
+            "sticky sessions keep the user carol on one gateway, which admits only 200 requests although her "
+            "limit is 1000"
+        ),
     ),
     MetamorphicCase(
         name="burst across a fixed window boundary",
@@ -59,7 +65,7 @@ METAMORPHIC = (
         why="1000 requests just before the boundary and 1000 just after it count against different windows",
     ),
     MetamorphicCase(
-        name="the same burst with a sliding window",
+        name="burst with a sliding window",
         base="canonical",
         overrides={"timing": "at_the_edge", "period_ms": "6000", "window": "sliding"},
         expect="PASS",
@@ -74,7 +80,7 @@ METAMORPHIC = (
         why="the counter has no TTL and never resets, so its user is eventually locked out",
     ),
     MetamorphicCase(
-        name="the same crash with an atomic script",
+        name="crash with INCR and EXPIRE in one script",
         base="canonical",
         overrides={"crash": "after_incr", "carol": "pinned"},
         expect="PASS",
@@ -94,13 +100,13 @@ METAMORPHIC = (
         overrides={"redis_link": "cut"},
         expect="FAIL",
         min_violations=10,
-        why="the limit holds, but gw3 also rejects carol's legitimate requests",
+        why="the limit is enforced, but gateway gw3 also rejects legitimate requests from the user carol",
     ),
     MetamorphicCase(
         name="Redis unreachable, large lease",
         base="canonical",
         overrides={"redis_link": "cut", "limiter": "leased", "lease": "200"},
         expect="PASS",
-        why="the budget that gw3 already reserved for carol lasts until Redis is reachable again",
+        why="gateway gw3 has already reserved enough quota to serve the user carol until Redis is reachable again",
     ),
 )

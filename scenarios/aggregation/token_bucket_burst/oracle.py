@@ -42,9 +42,9 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     burst_size = sum(len(line["value"]["requests"]) for line in burst)
     coverage = {
         "mallory was idle for a minute": bool(burst),
-        "mallory then sent 6000 requests at once": burst_size == 6_000
+        "mallory sent 6000 requests at once after the idle minute": burst_size == 6_000
         and burst[-1]["time"] - burst[0]["time"] < MAX_BURST_SECONDS * second_ns,
-        "her bucket was full or held a minute's worth of tokens": bool(burst)
+        "mallory's bucket was full or held a minute's worth of tokens": bool(burst)
         and _was_bucket_full(records, rate, burst[0]["time"]),
         "every admitted request reached the fraud service exactly once": arrived_exactly_once(history, arrived),
     }

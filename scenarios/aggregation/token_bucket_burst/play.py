@@ -27,7 +27,9 @@ METAMORPHIC = (
         overrides={"rate": "50"},
         expect="FAIL",
         min_violations=1_000,
-        why="an idle minute still accumulates 3000 tokens: the rate limits the average, not the burst",
+        why=(
+            "the bucket still accumulates 3000 tokens in an idle minute; the refill rate does not limit the burst size"
+        ),
     ),
     MetamorphicCase(
         name="capacity of one token",
@@ -35,20 +37,23 @@ METAMORPHIC = (
         overrides={"capacity": "1"},
         expect="FAIL",
         min_violations=500,
-        why="carol sends five requests at a time, well below the rate, and the bucket admits only one of them",
+        why=(
+            "the user carol stays well below the rate limit, but sends five requests at a time, and the bucket "
+            "admits only one"
+        ),
     ),
     MetamorphicCase(
         name="gateway clock jumps forward a minute",
         base="canonical",
         overrides={"clock": "jumps"},
         expect="PASS",
-        why="the jump refills the bucket, but only up to its capacity",
+        why="the clock jump refills the bucket, but only up to its capacity",
     ),
     MetamorphicCase(
         name="buckets in Redis, using the Redis clock",
         base="canonical",
         overrides={"store": "redis_lua", "clock_source": "redis"},
         expect="PASS",
-        why="the capacity limits the burst wherever the bucket is stored",
+        why="the bucket's capacity limits the burst size, whether the bucket is stored in memory or in Redis",
     ),
 )

@@ -75,8 +75,9 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             "redirected_s": _count_redirected_seconds(history, last_move_ns, second_ns),
         },
         finished={
-            "the maps converged or missed the deadline": converged_sample is not None or bool(overdue),
-            "each map was recorded once per sample": len(sample_keys) == len(set(sample_keys)),
+            "the run lasted until the slot maps converged or the deadline passed": converged_sample is not None
+            or bool(overdue),
+            "no node's slot map was recorded twice in one sample": len(sample_keys) == len(set(sample_keys)),
             "each slot move was recorded once": len(moves) == len({line["epoch"] for line in moves}),
         },
     )
@@ -105,11 +106,11 @@ def _overdue_seconds(
 def _stale_map_evidence(sample: MapSample, owners: list[str], second: int) -> Evidence:
     stale = sample.stale_maps(owners)
     count = len(stale) + len(NODES) - len(sample.maps)
-    summary = f"{count} of {len(NODES)} maps {'is' if count == 1 else 'are'} stale or missing"
+    summary = f"{count} of {len(NODES)} slot maps {'is' if count == 1 else 'are'} stale or missing"
     return Evidence(
         "old_maps",
         tuple(line.where for line in stale[:3]),
-        f"second {second} past the deadline: {summary}",
+        f"{summary} during second {second} after the convergence deadline",
         subjects=(),
     )
 
@@ -152,7 +153,7 @@ def _check_coverage(records: Records, moves: list[Line], last_move_ns: int, end_
         f"each client received at least {MIN_RESPONSES} responses": all(
             count >= MIN_RESPONSES for count in responses.values()
         ),
-        "all nodes were running after the last move": last_move_ns > 0
+        "all nodes were running after the last slot move": last_move_ns > 0
         and all(
             node_events and node_events[-1]["event"] in ("started", "continued") for node_events in events.values()
         ),

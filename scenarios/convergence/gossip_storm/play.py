@@ -36,21 +36,21 @@ METAMORPHIC = (
         overrides={"payload": "5"},
         expect="FAIL",
         min_violations=1,
-        why="1 message in 10 carries a given update instead of 1 in 25, which is still too few",
+        why="a given update is now in 1 message out of 10 instead of 1 out of 25, but convergence is still too slow",
     ),
     MetamorphicCase(
         name="fanout of 6",
         overrides={"fanout": "6"},
         expect="FAIL",
         min_violations=1,
-        why="nodes send three times as many messages, but each is just as unlikely to carry a given update",
+        why="nodes send three times as many messages, but only 1 message in 25 carries a given update, as before",
     ),
     MetamorphicCase(
         name="fanout boost during slot moves",
         overrides={"boost": "on"},
         expect="FAIL",
         min_violations=1,
-        why="a higher fanout helps little while most entries are redundant",
+        why="a higher fanout has little effect, because receivers already have most of the entries that are sent",
     ),
     MetamorphicCase(
         name="half the gossip interval",
@@ -64,7 +64,7 @@ METAMORPHIC = (
         overrides={"pull": "on"},
         expect="FAIL",
         min_violations=2,
-        why="responses help little, because their two entries are also chosen at random",
+        why="gossip responses have little effect, because they also carry only two random entries",
     ),
     MetamorphicCase(
         name="convergence monitoring only",

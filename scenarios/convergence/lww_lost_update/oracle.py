@@ -51,8 +51,11 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         "Europe updated every email after reading America's update": len(users) > 0 and later_updates == len(users),
     }
     finished = {
-        "every replica was dumped after each round": {len(first_dump), len(second_dump)} == {NODE_COUNT},
-        "all writes were acknowledged before the dumps": _acked_before_dump(updates, first_dump, 1)
+        "the data on every replica was recorded after each round of updates": {len(first_dump), len(second_dump)}
+        == {NODE_COUNT},
+        "all writes were acknowledged before the replicas' data was recorded": _acked_before_dump(
+            updates, first_dump, 1
+        )
         and _acked_before_dump(updates, second_dump, 2),
     }
     lost_fields = sum(evidence.rule == "lost_field" for evidence in lost)

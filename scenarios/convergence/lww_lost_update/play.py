@@ -41,19 +41,19 @@ METAMORPHIC = (
         why="a hybrid logical clock advances past every timestamp that it reads, regardless of the wall clock",
     ),
     MetamorphicCase(
-        name="whole profiles with synchronized clocks",
+        name="one timestamp per profile, with synchronized clocks",
         overrides={"clock": "ntp"},
         expect="FAIL",
         min_violations=50,
         why="one of two concurrent writes to a profile is discarded even with accurate clocks",
     ),
     MetamorphicCase(
-        name="whole profiles with conditional email updates",
+        name="one timestamp per profile, with conditional email updates",
         overrides={"cas": "email"},
         expect="PASS",
         why=(
-            "Europe's quorum read includes America's phone update, so nothing is lost; "
-            "a phone update that came slightly later would still revert the email"
+            "nothing is lost, because Europe's quorum read already includes America's phone update; however, a "
+            "slightly later phone update would overwrite the new email address"
         ),
     ),
     MetamorphicCase(
@@ -68,8 +68,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=50,
         why=(
-            "America's phone updates are lost instead; "
-            "Europe's later email update now has the higher timestamp and is kept"
+            "Europe's writes now have the higher timestamps, so its email updates are kept and America's phone "
+            "updates are lost"
         ),
     ),
 )

@@ -43,7 +43,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     coverage = {
         "latency was injected before the first edit": bool(typed_ns)
         and min(latency_injected_ns, default=min(typed_ns)) < min(typed_ns),
-        "every editor typed its whole workload": bool(typed_ns)
+        "every editor made all of its planned edits": bool(typed_ns)
         and _typed_keystrokes(typed) >= _expected_keystrokes(workload, editors, edits),
         "the server logged each operation and save once": _has_no_duplicates(server_ledger),
     }

@@ -52,8 +52,8 @@ METAMORPHIC = (
         overrides={"wait_ack": "on"},
         expect="PASS",
         why=(
-            "no copy is ahead of the server's, so remote edits apply correctly, "
-            "but users see their own typing a second late"
+            "editors never apply unacknowledged edits, so remote edits land in the right place; however, users "
+            "see their own typing one second late"
         ),
     ),
     MetamorphicCase(
@@ -82,7 +82,9 @@ METAMORPHIC = (
         name="two editors without a server",
         overrides={"topology": "p2p"},
         expect="PASS",
-        why="with two editors, there is only one order in which to transform concurrent operations",
+        why=(
+            "with only two editors, concurrent operations can be transformed in only one order, so the copies converge"
+        ),
     ),
     MetamorphicCase(
         name="three editors around one word, peer-to-peer",
@@ -90,8 +92,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "inserts on either side of a deleted word collapse to one position; "
-            "an editor that applies the delete first loses their order"
+            "deleting a word moves the inserts on both sides of it to the same position, so an editor that "
+            "applies the delete first may put the inserts in the wrong order"
         ),
     ),
     MetamorphicCase(
@@ -99,6 +101,6 @@ METAMORPHIC = (
         base="canonical",
         overrides={"edits": "one_word"},
         expect="PASS",
-        why="all editors transform in the same order, so TP2 is not required",
+        why="the server makes all editors transform operations in the same order, so their copies converge",
     ),
 )

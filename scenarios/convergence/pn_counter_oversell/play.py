@@ -51,10 +51,10 @@ METAMORPHIC = (
         base="canonical",
         overrides={"split": "15+5"},
         expect="PASS",
-        why="each unit belongs to exactly one shop, however the quotas are divided",
+        why="each unit belongs to exactly one shop, so no division of the quotas can cause overselling",
     ),
     MetamorphicCase(
-        name="fewer customers than units",
+        name="fewer customers than units in stock",
         overrides={"customers": "8+7"},
         expect="PASS",
         why="the stock never runs out, so it does not matter that a PN-counter has no lower bound",
@@ -64,7 +64,7 @@ METAMORPHIC = (
         overrides={"customers": "8+7", "tells": "news"},
         expect="FAIL",
         min_violations=1,
-        why="increments are not idempotent: each retransmission during the partition is applied again",
+        why="increments are not idempotent, so a sale that is retransmitted during the partition is counted again",
     ),
     MetamorphicCase(
         name="uneven demand with quota transfer",
@@ -88,8 +88,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=15,
         why=(
-            "an unreachable shop may still be selling: "
-            "each shop takes over the other's 10 units, which defeats the quotas"
+            "each shop takes over the other's quota of 10 units while the other is still selling, so units are "
+            "sold twice"
         ),
     ),
     MetamorphicCase(
@@ -98,8 +98,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=30,
         why=(
-            "as in the incident report, each region goes below zero on its own, "
-            "and the merge adds up both regions' sales"
+            "as in the original report, the stock goes below zero in each region, and the merge then adds up both "
+            "regions' sales"
         ),
     ),
     MetamorphicCase(
@@ -107,7 +107,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"crash": "europe"},
         expect="PASS",
-        why="the shop restarts with its remaining quota",
+        why="every sale is on disk, so the shop restarts with the correct remaining quota",
     ),
     MetamorphicCase(
         name="crash before sales are persisted",

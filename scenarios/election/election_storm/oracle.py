@@ -52,7 +52,8 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     coverage = {
         "the network flap lasted 10 s": flap is not None
         and flap.end_ns - flap.start_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
-        "a leader acknowledged writes before the flap": flap is not None and _had_leader_before(records, history, flap),
+        "a leader acknowledged writes before the network flap": flap is not None
+        and _had_leader_before(records, history, flap),
         "every writer kept sending requests": flap is not None
         and all(_requests_during_flap(records, writer, flap) >= MIN_REQUESTS for writer in WRITERS),
         "at least 500 messages were delayed": flap is not None
@@ -111,7 +112,7 @@ def _gap_evidence(gap_start: Line, gap_end: Line, flap: Flap, min_gap_ns: float)
         Evidence(
             "no_write",
             (gap_start.where, gap_end.where),
-            f"{offset_s:.1f} s into the flap: no write acknowledged for {length_s:g} s",
+            f"{offset_s:.1f} s into the network flap: no write acknowledged for {length_s:g} s",
             subjects=(),
         )
         for offset_s in offsets_s

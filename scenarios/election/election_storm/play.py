@@ -49,7 +49,10 @@ METAMORPHIC = (
         name="longer timeout, narrow range, heartbeat just below the timeout",
         overrides={"election_ms": "300", "heartbeat": "T*0.9"},
         expect="PASS",
-        why="every append acts as a heartbeat, so this misconfiguration matters only when no client is writing",
+        why=(
+            "every AppendEntries request also acts as a heartbeat, so a long heartbeat interval matters only when "
+            "no client is writing"
+        ),
     ),
     MetamorphicCase(
         name="PreVote with a running leader",
@@ -62,7 +65,7 @@ METAMORPHIC = (
         overrides={"prevote": "on", "kill_leader": "on"},
         expect="FAIL",
         min_violations=12,
-        why="every pre-vote times out, so no new leader is elected in the remaining 7 s of the flap",
+        why="every pre-vote times out, so no new leader is elected in the remaining 7 s of high latency",
     ),
     MetamorphicCase(
         name="highly variable latency",

@@ -51,12 +51,12 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > crash_ns + grace_ns
     ]
     coverage = {
-        "w1 exited holding exactly the five units of sku3": _units_held_at_crash(records, crash_ns)
+        "w1 exited with all five units of sku3 reserved, and no others": _units_held_at_crash(records, crash_ns)
         == _all_units_of_sku(),
-        "a checkout took more than twice the hold TTL": any(
+        "a checkout took more than twice the reservation TTL": any(
             span.length_ns > 2 * TTL_NS * params.scale for span in spans
         ),
-        "sku3 was requested well after the crash": sum(line["value"]["sku"] == SKU for line in late_requests)
+        "a shopper tried to buy sku3 well after the crash": sum(line["value"]["sku"] == SKU for line in late_requests)
         >= LATE_REQUESTS_MIN,
         "the remaining Redis keys were recorded": any(line["kind"] == "dumped" for line in dump),
     }

@@ -56,7 +56,10 @@ METAMORPHIC = (
         overrides={"ttl": "2s"},
         expect="FAIL",
         min_violations=1,
-        why="no stock stays locked, but a reservation expires 2 s into a 5 s checkout, so the unit is sold twice",
+        why=(
+            "the crashed worker's locks expire, but so does the lock of a slow (5 s) checkout, and its unit is "
+            "sold twice"
+        ),
     ),
     MetamorphicCase(
         name="TTL and owner check, without a heartbeat",

@@ -109,7 +109,9 @@ def _missing_and_unexpected(jobs: list[dict[str, object]], delivered: list[Line]
         if all_done
     ]
     extra = [
-        Evidence("strange_mail", ("ledger/mailer.jsonl",), f"{key}: not in the workload", subjects=(str(key.slot),))
+        Evidence(
+            "strange_mail", ("ledger/mailer.jsonl",), f"{key}: sent, but never scheduled", subjects=(str(key.slot),)
+        )
         for key in unexpected
     ]
     return [*missed, *extra]

@@ -48,8 +48,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the lock has one holder at a time, "
-            "but the old leader resumes and sends the slot 4 email without rechecking the lock"
+            "the lock has one holder at a time, but the old leader resumes and sends its pending email without "
+            "rechecking the lock"
         ),
     ),
     MetamorphicCase(
@@ -57,7 +57,10 @@ METAMORPHIC = (
         overrides={"fencing": "on"},
         expect="FAIL",
         min_violations=BATCHES * RECIPIENTS_PER_BATCH,
-        why="both primaries count up from the same value, so the two leaders get equal tokens and neither is rejected",
+        why=(
+            "both Redis primaries increment the token from the same value, so the two leaders get equal tokens "
+            "and neither is rejected"
+        ),
     ),
     MetamorphicCase(
         name="Redis lock with WAIT 1",
@@ -89,8 +92,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the slot 4 email was sent but not logged, "
-            "so the new leader resends it with a higher token; fencing does not deduplicate"
+            "the old leader sent an email but did not log it, so the new leader sends it again with a higher "
+            "token, which fencing accepts"
         ),
     ),
     MetamorphicCase(

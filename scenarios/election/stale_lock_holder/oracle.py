@@ -26,7 +26,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     late_charges = records.sent_after_pause(OLD_HOLDER)
     fix_checks: dict[str, bool] = {}
     coverage = {
-        "every order's lock passed from w1 to w2": bool(orders) and set(orders) == _orders_with_two_holders(records),
+        "w2 acquired every order's lock after w1": bool(orders) and set(orders) == _orders_with_two_holders(records),
         "w1 sent a charge for every order after its pause": bool(orders)
         and set(orders) == {line["value"]["order"] for line in late_charges},
     }
@@ -70,7 +70,7 @@ def _violations(orders: list[str], charged: list[Line], *, expected_charged: set
         Evidence(
             "strange_charge",
             (first_charge[order].where,),
-            f"{order}: charged but not in the workload",
+            f"{order}: charged, but no such order was placed",
             subjects=(str(order),),
         )
         for order in tally.unexpected  # not in the workload

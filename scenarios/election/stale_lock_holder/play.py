@@ -30,7 +30,7 @@ METAMORPHIC = (
         name="fencing alone",
         overrides={"fencing": "on"},
         expect="PASS",
-        why="payd rejects stale tokens, whichever service stores the lock",
+        why="the payment service rejects stale fencing tokens, regardless of where the lock is stored",
     ),
     MetamorphicCase(
         name="shorter lock TTL",
@@ -58,7 +58,7 @@ METAMORPHIC = (
         overrides={"check_before_write": "on"},
         expect="FAIL",
         min_violations=ORDERS,
-        why="the pause falls between the check and the write",
+        why="the worker is paused after the lock check and before the write, so the check does not help",
     ),
     MetamorphicCase(
         name="Raft lock without fencing",
@@ -72,6 +72,6 @@ METAMORPHIC = (
         overrides={"lock": "redlock5"},
         expect="FAIL",
         min_violations=ORDERS,
-        why="a majority protects the lock from server failures, but the lock still expires while the holder is paused",
+        why="Redlock tolerates server failures, but the lock still expires while the holder is paused",
     ),
 )

@@ -58,7 +58,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         )
         coverage["a node was removed while it was paused"] = removed_while_paused
     dump_complete = len(dumps) == len(SURVIVORS) + 1 and all(line["time"] < dump_ns for line in acked)
-    finished = {"every disk was read at the end": dump_complete}
+    finished = {"every node's data was recorded at the end of the run": dump_complete}
     metrics: dict[str, int | float] = {
         "false_removals": len(false_removals),
         "lost_writes": len(lost),

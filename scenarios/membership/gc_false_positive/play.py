@@ -38,13 +38,13 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 # Each case starts from the broken variant.
 METAMORPHIC = (
     MetamorphicCase(
-        name="same timeout, mark down only",
+        name="suspected nodes marked down instead of removed",
         overrides={"on_suspect": "mark_down"},
         expect="PASS",
         why="a node that is marked down keeps its token ranges and rows, so no data moves when it resumes",
     ),
     MetamorphicCase(
-        name="accrual detector, longer pause, removal on suspicion",
+        name="accrual detector with a longer pause and automatic removal",
         overrides={"detector": "phi_exponential", "pause_ms": "2500"},
         expect="FAIL",
         min_violations=2,

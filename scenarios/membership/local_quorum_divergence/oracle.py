@@ -8,8 +8,8 @@ unfinished.
 
 Violation: the newest value of a key differs between the datacenters. The stored name of this rule is "apart".
 
-Coverage (required for a conclusive run): the partition was injected and healed, and each side was sent writes to most
-of its keys during it.
+Coverage (required for a conclusive run): the partition was injected and healed, and each datacenter received writes to
+most of its keys during the partition.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     rejected = sum(line["f"] == "put" and line["type"] == "fail" for history in histories.values() for line in history)
     coverage = {
         "the datacenters were partitioned and then reconnected": healed_ns > started_ns > 0,
-        f"each side was sent writes to at least {MIN_KEYS_WRITTEN} keys during the partition": min(
+        f"each datacenter received writes to at least {MIN_KEYS_WRITTEN} keys during the partition": min(
             written_key_counts.values()
         )
         >= MIN_KEYS_WRITTEN,
@@ -57,7 +57,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         for line in history
         if _is_put(line) and line["time"] > settled_ns
     }
-    finished = {"every disk was read once at the end": all_dumped and not recently_written}
+    finished = {"every node's data was recorded once at the end of the run": all_dumped and not recently_written}
     cells_by_dc = {
         dc: _newest_cells([dump_by_node[node] for node in nodes if node in dump_by_node])
         for dc, nodes in DATACENTERS.items()

@@ -88,9 +88,10 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             "probes": sum(len(round_.probes) for round_ in rounds),
         },
         finished={
-            "all ranges recovered for 1 s, or the outage exceeded the limit": recovery_index is not None
+            "all token ranges were available again for 1 s, or the outage exceeded its time limit": recovery_index
+            is not None
             or outage_too_long,
-            "each probe was recorded once": len(record_keys) == len(set(record_keys)),
+            "each availability probe was recorded once": len(record_keys) == len(set(record_keys)),
         },
     )
 
@@ -145,7 +146,7 @@ def _outage_evidence(rounds: list[ProbeRound], power_restored_ns: int, second: i
     return Evidence(
         "not_served",
         tuple(where[:1]),
-        f"token ranges unavailable {second} to {second + 1} s after power returned",
+        f"token ranges were unavailable from {second} s to {second + 1} s after power returned",
         subjects=(),
     )
 

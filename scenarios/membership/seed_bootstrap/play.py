@@ -42,7 +42,10 @@ METAMORPHIC = (
         name="a seed in each rack, started last",
         overrides={"seeds": "each_rack"},
         expect="PASS",
-        why="two of the three seeds have power, so starting the seeds last adds only one second",
+        why=(
+            "two of the three seed nodes have power, so the cluster forms; starting them last delays it by only "
+            "one second"
+        ),
     ),
     MetamorphicCase(
         name="saved peers",
@@ -54,7 +57,10 @@ METAMORPHIC = (
         name="seed registry",
         overrides={"seeds": "registry"},
         expect="PASS",
-        why="when the previous seed's entry expires, the first node to query the registry becomes the seed",
+        why=(
+            "when the old seed node's registry entry expires, the first node to query the registry becomes the "
+            "new seed node"
+        ),
     ),
     MetamorphicCase(
         name="nodes wait instead of exiting",

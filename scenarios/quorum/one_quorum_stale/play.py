@@ -30,7 +30,10 @@ METAMORPHIC = (
         name="write ONE, read ALL",
         overrides={"read_level": "ALL"},
         expect="PASS",
-        why="W + R > N, so no read is stale, but all reads fail while one replica is paused",
+        why=(
+            "every read includes the replica that has the write, so no read is stale; however, all reads fail "
+            "while one replica is paused"
+        ),
     ),
     MetamorphicCase(
         name="read repair only",
@@ -43,26 +46,31 @@ METAMORPHIC = (
         name="durable hints",
         overrides={"hints": "durable"},
         expect="PASS",
-        why="the coordinator replays its hints as soon as it restarts",
+        why="after its restart, the coordinator sends the other replicas the writes that they missed (hints)",
     ),
     MetamorphicCase(
         name="repair when a replica returns",
         overrides={"repair_on_return": "on"},
         expect="PASS",
-        why="the replicas are reconciled before the reads start, with or without hints",
+        why="the repair reconciles the replicas before the reads start, so the lost hints do not matter",
     ),
     MetamorphicCase(
         name="write ONE, read ONE",
         overrides={"read_level": "ONE"},
         expect="FAIL",
         min_violations=60,
-        why="W + R = 2, and the reads go to replicas that did not receive the write",
+        why=(
+            "writes and reads each need only one of three replicas, and the reads go to replicas that missed the write"
+        ),
     ),
     MetamorphicCase(
         name="write QUORUM, read ONE",
         overrides={"write_level": "QUORUM", "read_level": "ONE"},
         expect="FAIL",
         min_violations=40,
-        why="W + R = N does not guarantee overlap: half of the reads go to the replica that was down during the writes",
+        why=(
+            "writing to two of three replicas and reading from one does not guarantee overlap; half of the reads "
+            "go to the replica that was down during the writes"
+        ),
     ),
 )

@@ -45,8 +45,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=10,
         why=(
-            "a minimum version protects only the services that know which version to expect; "
-            "the others still accept stale data"
+            "requiring a minimum config version protects only the services that know which version to expect; the "
+            "others still accept stale data"
         ),
     ),
     MetamorphicCase(

@@ -33,14 +33,18 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     negatives = _first_responses(responses, "fresh")
     fix_checks: dict[str, bool] = {}
     coverage = {
-        "the filter was preloaded before the first new page": _was_preloaded(records, responses, new_pages),
+        "the known URLs were added to the filter before the first new page": _was_preloaded(
+            records, responses, new_pages
+        ),
         "every new page was checked against the filter": bool(new_pages)
         and new_pages.keys() <= positives.keys() | negatives.keys(),
         "every skipped page was a false positive": all(url in positives and url not in negatives for url in skipped),
         "previously crawled pages were checked again": bool(positives.keys() - new_pages.keys()),
     }
     if params.settings["fpr_monitor"] == "on":
-        fix_checks["the monitor alerted if and when the false positive rate passed 2%"] = _alarmed_in_time(records)
+        fix_checks["the monitor alerted when the false positive rate exceeded 2%, and not otherwise"] = (
+            _alarmed_in_time(records)
+        )
     # A page that was never checked, or reported as new but not yet fetched, fails coverage instead.
     false_positives = tuple(url for url in skipped if url in positives and url not in negatives)
     violations = (

@@ -29,7 +29,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
 # Each case starts from the broken variant.
 METAMORPHIC = (
     MetamorphicCase(
-        name="margin on an outdated estimate",
+        name="capacity margin added to an outdated URL count",
         overrides={"expected_n": "6000"},
         expect="FAIL",
         min_violations=1,
@@ -50,13 +50,13 @@ METAMORPHIC = (
         overrides={"exact_fallback": "high_value"},
         expect="FAIL",
         min_violations=80,
-        why="no high-value page is missed, but 10% of the other pages still are",
+        why="every high-value page is fetched, but 10% of the other pages are still skipped",
     ),
     MetamorphicCase(
-        name="exact lookup for every positive",
+        name="exact lookup for every filter match",
         overrides={"exact_fallback": "all_positives"},
         expect="PASS",
-        why="no page is skipped, but every known page costs the lookup that the filter was meant to avoid",
+        why="no page is skipped, but every known page now needs an exact lookup, which the filter was meant to avoid",
     ),
     MetamorphicCase(
         name="scalable filter with high-value lookups",

@@ -39,7 +39,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     coverage = {
         "six responses were dropped after the charge": len(_recipients_of_lost_responses(records, charged))
         >= LOST_RESPONSES,
-        "those payments were retried": len(retried) >= LOST_RESPONSES,
+        "the payments with dropped responses were retried": len(retried) >= LOST_RESPONSES,
     }
     if params.settings["server_idem"] == "on" and params.settings["key_ttl_ms"] != "50":
         replayed = {

@@ -51,20 +51,26 @@ METAMORPHIC = (
         overrides={"key": "user+amount+recipient"},
         expect="FAIL",
         min_violations=USERS_WITH_TWO_RENTS,
-        why="two distinct payments with the same amount and recipient share a key; the key must include the entity",
+        why=(
+            "two distinct payments with the same amount and recipient share a key; the key must also identify the "
+            "item that is paid for"
+        ),
     ),
     MetamorphicCase(
-        name="fingerprints with the per-user key",
+        name="request fingerprints with one key per user",
         overrides={"fingerprint": "on"},
         expect="FAIL",
         min_violations=USERS + USERS_WITH_TWO_RENTS,
-        why="20 payments are now rejected instead of silently lost, but the 5 with identical requests are still lost",
+        why=(
+            "20 payments are now rejected instead of silently lost, but 5 that are identical to an earlier "
+            "request are still lost"
+        ),
     ),
     MetamorphicCase(
         name="per-payment key only",
         overrides={"key": "user+op+entity"},
         expect="PASS",
-        why="a unique key per payment is enough; fingerprints only detect key reuse sooner",
+        why="a unique key per payment is enough; comparing request fingerprints only detects key reuse sooner",
     ),
     MetamorphicCase(
         name="no server-side deduplication",

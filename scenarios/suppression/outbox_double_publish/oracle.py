@@ -34,10 +34,13 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     expected_duplicates = (BATCH_SIZE if settings["mark"] == "after" else 0) + (1 if settings["qos"] == "1" else 0)
     fix_checks: dict[str, bool] = {}
     coverage = {
-        "every order was placed once, with its event": bool(expected) and _order_ids(placed) == sorted(expected),
-        "the relay crashed with a full batch between publish and mark": _interrupted_batch_size(last_relay_event)
+        "every order was stored once, together with its outbox event": bool(expected)
+        and _order_ids(placed) == sorted(expected),
+        "the relay crashed between publishing a full batch and updating the outbox": _interrupted_batch_size(
+            last_relay_event
+        )
         == BATCH_SIZE,
-        "the consumer crashed between apply and acknowledge": _is_event(
+        "the consumer crashed between applying an event and acknowledging it": _is_event(
             records.last_event_before_kill("inventory"), "inv.after_apply_before_ack"
         ),
         "the expected duplicates were delivered": redeliveries >= expected_duplicates,

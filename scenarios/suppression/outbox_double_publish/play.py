@@ -44,7 +44,7 @@ METAMORPHIC = (
         overrides={"qos": "2"},
         expect="FAIL",
         min_violations=BATCH_SIZE,
-        why="exactly-once delivery applies per packet and session; a republished batch consists of five new packets",
+        why="MQTT QoS 2 delivers each packet exactly once, but the relay republishes the batch as five new packets",
     ),
     MetamorphicCase(
         name="QoS 2 with deduplication",
@@ -64,8 +64,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the five republished events are dropped, "
-            "but the consumer's crash erases its event IDs, so one event is applied twice"
+            "the five republished events are dropped, but the consumer loses its list of processed event IDs in "
+            "the crash, so one event is applied twice"
         ),
     ),
     MetamorphicCase(
@@ -77,7 +77,7 @@ METAMORPHIC = (
         why="two legitimate orders can have identical payloads; the second of each pair is wrongly dropped",
     ),
     MetamorphicCase(
-        name="mark before publish",
+        name="events marked as published before they are sent",
         base="canonical",
         overrides={"mark": "before"},
         expect="FAIL",

@@ -59,7 +59,7 @@ def _coverage(records: Records, params: RunParams, ledger: list[Line], history: 
             )
         }
     coverage = {
-        "10 responses were dropped after the charge": len(_payments_with_lost_responses(records, charged))
+        "10 responses were dropped after the customer was charged": len(_payments_with_lost_responses(records, charged))
         >= LOST_RESPONSES,
         "5 payments were still in progress when the client timed out": len(_slow_payments(records, ledger, history))
         >= OVERLAPPING_RETRIES,

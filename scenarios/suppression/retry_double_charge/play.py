@@ -55,14 +55,17 @@ METAMORPHIC = (
         overrides={"concurrent": "check_then_insert"},
         expect="FAIL",
         min_violations=OVERLAPPING_RETRIES,
-        why="five retries arrive while the first attempt is in progress, so neither attempt finds a stored result",
+        why=(
+            "five payments are retried while their first attempt is still in progress, so neither attempt finds a "
+            "stored result"
+        ),
     ),
     MetamorphicCase(
         name="unique constraint in the charge's transaction",
         base="canonical",
         overrides={"concurrent": "unique_key"},
         expect="PASS",
-        why="the second insert fails and rolls back its charge",
+        why="the retry violates the unique constraint on the key, which rolls back the duplicate charge",
     ),
     MetamorphicCase(
         name="unique constraint in a separate transaction",
@@ -70,7 +73,7 @@ METAMORPHIC = (
         overrides={"concurrent": "unique_key", "store": "separate"},
         expect="FAIL",
         min_violations=OVERLAPPING_RETRIES,
-        why="the second insert fails, but its charge is already committed",
+        why="the retry violates the unique constraint on the key, but the duplicate charge is already committed",
     ),
     MetamorphicCase(
         name="no retries",

@@ -65,8 +65,8 @@ METAMORPHIC = (
         overrides={"protocol": "saga"},
         expect="PASS",
         why=(
-            "no account stays locked: debited money is in transit "
-            "until the coordinator restarts, and other payments continue"
+            "no account stays locked, so other payments continue; debited money is credited after the coordinator "
+            "restarts"
         ),
     ),
     MetamorphicCase(
@@ -74,16 +74,16 @@ METAMORPHIC = (
         overrides={"coord_log": "replicated"},
         expect="FAIL",
         min_violations=IN_DOUBT,
-        why="the log is available, but no coordinator is running to read it",
+        why="the decision log is available, but no coordinator is running to read it",
     ),
     MetamorphicCase(
-        name="standby without the log, crash before the decision",
+        name="standby with no decision log, crash before the decision",
         overrides={"coordinator": "raft"},
         expect="PASS",
         why="the standby presumes abort, which is correct only because nothing was decided yet",
     ),
     MetamorphicCase(
-        name="standby without the log, crash after the decision",
+        name="standby with no decision log, crash after the decision",
         overrides={"coordinator": "raft", "kill_point": "first_bank_told"},
         expect="FAIL",
         min_violations=IN_DOUBT,
@@ -94,13 +94,13 @@ METAMORPHIC = (
         base="canonical",
         overrides={"kill_point": "first_bank_told"},
         expect="PASS",
-        why="the standby's compare-and-set of ABORT fails, so the standby applies the existing decision",
+        why="the standby tries to record ABORT, finds that a decision already exists, and applies that decision",
     ),
     MetamorphicCase(
         name="heuristic abort before the decision",
         overrides={"heuristic": "abort"},
         expect="PASS",
-        why="nothing was decided yet, so the banks' guess happens to match the coordinator's outcome",
+        why="the banks abort on their own, which is correct only because the coordinator had not decided yet",
     ),
     MetamorphicCase(
         name="heuristic abort after the decision",

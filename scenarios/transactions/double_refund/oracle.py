@@ -93,7 +93,7 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: IntentOutco
         Evidence(
             "strange_refund",
             (first_refund[refund_id].where,),
-            f"{refund_id}: refunded but not in the workload",
+            f"{refund_id}: refunded, but no such refund was requested",
             subjects=(),
         )
         for refund_id in tally.unexpected  # not in the workload

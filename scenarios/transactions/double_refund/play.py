@@ -48,7 +48,10 @@ METAMORPHIC = (
         overrides={"store": "separate"},
         expect="FAIL",
         min_violations=CRASHES,
-        why="the crash falls between the two transactions, so the refund is committed but its key is not",
+        why=(
+            "the service crashes between the two transactions, so the refund is committed but its idempotency key "
+            "is not"
+        ),
     ),
     MetamorphicCase(
         name="order ID as the key",
@@ -56,7 +59,7 @@ METAMORPHIC = (
         overrides={"key": "order"},
         expect="FAIL",
         min_violations=ORDERS,
-        why="the key is too broad: the shipping refund is treated as a retry of the goods refund and never issued",
+        why="both refunds of an order share one key, so the shipping refund is treated as a retry and is never issued",
     ),
     MetamorphicCase(
         name="new key per attempt",

@@ -58,15 +58,17 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         "every booking was requested": bool(expected) and set(expected) == _requested_bookings(records),
         "the hotel rejected exactly the bookings beyond its capacity": bool(rejected)
         and len(rejected) == len(handled) - ROOMS,
-        "every rejection happened while the compensator was down": bool(rejections)
+        "the hotel rejected bookings only while the compensation service was down": bool(rejections)
         and _all_while_down(records, "comp", rejections),
-        "coord crashed between a rejection and its compensation": _crashed_before_compensation(records, bookings),
+        "the orchestrator crashed between a rejected booking and its compensation": _crashed_before_compensation(
+            records, bookings
+        ),
         "all sagas finished, or had 5 s to finish after the last fault": settled
         or _seconds_after_last_fault(records) >= GRACE_S * params.scale,
     }
     if params.settings["handler_crash"] == "once" and params.settings["compensation"] == "on":
         last_event = records.last_event_before_kill("comp", 1)
-        coverage["the compensator crashed between refund and cancellation"] = (
+        coverage["the compensation service crashed between the refund and the ticket cancellation"] = (
             last_event is not None and last_event["event"] == "comp.refunded_not_cancelled"
         )
     metrics: dict[str, int | float] = {
@@ -98,7 +100,7 @@ def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Ite
             yield Evidence(
                 "strange_booking",
                 tuple(line.where for line in _lines_of_booking(recorded)),
-                f"{booking}: not in the workload",
+                f"{booking}: recorded in a ledger, but never requested",
                 subjects=(booking,),
             )
             continue

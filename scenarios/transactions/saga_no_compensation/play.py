@@ -34,14 +34,14 @@ METAMORPHIC = (
         overrides={"compensation": "on"},
         expect="FAIL",
         min_violations=REJECTED_BOOKINGS,
-        why="events published while the compensator is down are never redelivered",
+        why="events published while the compensation service is down are never redelivered",
     ),
     MetamorphicCase(
         name="compensation with Redis pub/sub",
         overrides={"compensation": "on", "bus": "redis"},
         expect="FAIL",
         min_violations=REJECTED_BOOKINGS,
-        why="pub/sub also delivers only to connected subscribers",
+        why="like MQTT QoS 0, Redis pub/sub delivers events only to connected subscribers",
     ),
     MetamorphicCase(
         name="persistent session without a handler crash",
@@ -56,16 +56,19 @@ METAMORPHIC = (
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once"},
         expect="FAIL",
         min_violations=1,
-        why="the crash loses messages that the library already acknowledged, and the broker does not redeliver them",
+        why=(
+            "the crash loses messages that the client library had already acknowledged, and the broker does not "
+            "redeliver them"
+        ),
     ),
     MetamorphicCase(
-        name="acknowledge after handling, idempotent",
+        name="acknowledge after handling, with idempotent steps",
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after", "idempotent_steps": "on"},
         expect="PASS",
         why="the message is redelivered, and the steps that already completed have no further effect",
     ),
     MetamorphicCase(
-        name="acknowledge after handling, not idempotent",
+        name="acknowledge after handling, without idempotent steps",
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after"},
         expect="FAIL",
         min_violations=1,
@@ -77,7 +80,7 @@ METAMORPHIC = (
         overrides={"retry_until_confirmed": "off"},
         expect="FAIL",
         min_violations=REJECTED_BOOKINGS,
-        why="the orchestrator sends its only compensation request while the compensator is down",
+        why="the orchestrator sends its only compensation request while the compensation service is down",
     ),
     MetamorphicCase(
         name="orchestrator without compensation",

@@ -94,7 +94,10 @@ def test_each_second_beyond_two_counts(tmp_path: Path) -> None:
     outcome = run(tmp_path, ledger(16.5))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"old_maps": 15})
     assert (outcome.metrics["converged_s"], outcome.metrics["rounds"]) == (16.5, 165)
-    assert outcome.violations.evidence[0].text == "second 1 past the deadline: 1 of 50 maps is stale or missing"
+    assert (
+        outcome.violations.evidence[0].text
+        == "1 of 50 slot maps is stale or missing during second 1 after the convergence deadline"
+    )
 
 
 @pytest.mark.parametrize(("converged_s", "verdict"), [(0.5, "PASS"), (2.0, "PASS"), (2.25, "FAIL")])

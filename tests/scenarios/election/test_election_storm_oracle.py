@@ -149,8 +149,8 @@ def test_duplicate_record_is_malformed_and_file_order_is_ignored(tmp_path: Path)
     [
         ({"slow": False}, "the network flap lasted 10 s"),
         ({"end_ms": 12_000}, "the network flap lasted 10 s"),
-        ({"had_leader": False}, "a leader acknowledged writes before the flap"),
-        ({"acked": []}, "a leader acknowledged writes before the flap"),
+        ({"had_leader": False}, "a leader acknowledged writes before the network flap"),
+        ({"acked": []}, "a leader acknowledged writes before the network flap"),
         ({"requested": steady_except(BEGIN, END)}, "every writer kept sending requests"),
         ({"sent": 499}, "at least 500 messages were delayed"),
     ],

@@ -30,4 +30,4 @@ def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     # The alarm fires at the 4,649th of 5,800 preloaded pages, 16 of which had set no new bit.
     assert cases["monitoring only"]["outcome"]["metrics"]["alarm_at_entries"] == 4_633
-    assert cases["exact lookup for every positive"]["outcome"]["metrics"]["skipped"] == 0
+    assert cases["exact lookup for every filter match"]["outcome"]["metrics"]["skipped"] == 0

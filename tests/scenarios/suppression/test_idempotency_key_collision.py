@@ -29,5 +29,5 @@ def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     cases = real_runs.cases(SLUG)
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in cases.items()}
     assert rules["key from user, amount and recipient"] == {"silently_lost": 5}
-    assert rules["fingerprints with the per-user key"] == {"silently_lost": 5, "loudly_refused": 20}
+    assert rules["request fingerprints with one key per user"] == {"silently_lost": 5, "loudly_refused": 20}
     assert rules["no server-side deduplication"] == rules["key TTL too short"] == {"double_charge": 6}

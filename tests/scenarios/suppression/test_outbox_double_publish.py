@@ -53,5 +53,5 @@ def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     assert rules_by_case["QoS 2"]["counted_twice"] == 5
     assert rules_by_case["in-memory deduplication"] == {"counted_twice": 1}
     assert rules_by_case["deduplication by payload"] == {"never_counted": 2}
-    assert rules_by_case["mark before publish"] == {"never_counted": 5}
+    assert rules_by_case["events marked as published before they are sent"] == {"never_counted": 5}
     assert rules_by_case["Redis Streams"] == {"counted_twice": 6}

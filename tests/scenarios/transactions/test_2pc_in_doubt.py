@@ -32,7 +32,7 @@ def test_coordinator_outage_blocks_transfers_and_most_local_moves(real_runs: Rea
 def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> None:
     rules = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
     assert rules["heuristic abort after the decision"] == {"torn": IN_DOUBT, "sum": 1}
-    assert rules["standby without the log, crash after the decision"] == {"torn": IN_DOUBT, "sum": 1}
+    assert rules["standby with no decision log, crash after the decision"] == {"torn": IN_DOUBT, "sum": 1}
     assert rules["table-level locking"] == {"in_doubt": 1}
     assert rules["replicated log without a standby"].keys() == rules["shorter lock wait timeout"].keys() == {"in_doubt"}
 

@@ -59,5 +59,5 @@ def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
     assert rules_by_case["compensation with QoS 0"] == {"charged_without_room": 12}
     # The message being handled, plus those buffered in the client library.
     assert rules_by_case["acknowledge before handling"]["refunded_with_ticket"] == 1
-    assert rules_by_case["acknowledge after handling, not idempotent"] == {"refunded_twice": 1}
+    assert rules_by_case["acknowledge after handling, without idempotent steps"] == {"refunded_twice": 1}
     assert rules_by_case["orchestrator without retries"] == {"charged_without_room": 12}
