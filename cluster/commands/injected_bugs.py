@@ -47,7 +47,7 @@ INJECTED_BUGS = {
         "forgets its vote on restart, so it can vote twice in one term", ("every 1s crash any 200ms",)
     ),
     "ignore_local_pause": InjectedBug(
-        "counts its own pause as silence of its peers, so it suspects healthy nodes when it resumes",
+        "mistakes its own pause for missed heartbeats, so it suspects healthy nodes when it resumes",
         ("every 3s pause followers.1 for 2s",),
     ),
     "lease_outlives_election": InjectedBug(
@@ -59,13 +59,13 @@ INJECTED_BUGS = {
         ("isolate followers.1 for 3s",),
     ),
     "purge_tombstones_early": InjectedBug(
-        "purges gossip tombstones within five rounds and does not reset peers that missed one, so they keep the key",
+        "purges gossip tombstones within five rounds without resetting lagging peers, so they keep deleted keys",
         ("isolate followers.1 for 3s",),
         needs=(("key_workload_rounds", str(KEY_WORKLOAD_ROUNDS)),),
     ),
     "retry_without_session": InjectedBug("retries without a client session, so a write can be applied twice"),
     "reuse_generation": InjectedBug(
-        "keeps its gossip generation on restart, so peers ignore its heartbeats and keys as old",
+        "keeps its gossip generation on restart, so peers ignore its heartbeats and keys as stale",
         ("crash followers.1 for 1s",),
     ),
     "serve_reads_locally": InjectedBug("serves reads without confirming leadership, so they can be stale"),

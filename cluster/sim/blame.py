@@ -40,10 +40,12 @@ def find_culprit_step(setup: Setup, invariant: str, found_at: int) -> Blame:
     Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
     """
     if not setup.mistakes:
-        raise UsageError("blame needs a run with an injected bug (--break); use 'why violation' or 'compare' instead")
+        raise UsageError(
+            "'blame' requires a run with an injected bug (--break); use 'why violation' or 'compare' instead"
+        )
     if not can_blame(setup):
         raise UsageError(
-            f"{', '.join(setup.mistakes)}: blame does not support client-side bugs, which cannot be fixed mid-run"
+            f"{', '.join(setup.mistakes)}: 'blame' does not support client-side bugs, which cannot be fixed mid-run"
         )
     setup = msgspec.structs.replace(setup, steps=min(setup.steps, found_at))
     if _is_still_violated(setup, invariant, 0):

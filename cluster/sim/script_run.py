@@ -107,7 +107,7 @@ def unsupported_reason(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
     elif isinstance(command, model.Replace):
         new = (command.node,)
     if missing := [node for node in new if node not in nodes]:
-        return f"a simulation cannot create nodes: raise --nodes to include {', '.join(missing)}"
+        return f"a simulation cannot create nodes: increase --nodes to include {', '.join(missing)}"
     return ""
 
 

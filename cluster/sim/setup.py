@@ -32,7 +32,7 @@ FAULTS: Mapping[str, str] = MappingProxyType(
     {
         "crash": "kill one, several or all processes, then restart them from disk",
         "cut": "partition the network: two sides, one-way, ring, bridge or an isolated node",
-        "pause": "pause processes, which then resume with stale messages queued",
+        "pause": "pause processes, then resume them with a backlog of stale messages",
         "slow": "add network latency",
         "loss": "drop messages",
         "dup": "duplicate messages",

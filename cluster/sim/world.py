@@ -358,7 +358,7 @@ class World:
         elif isinstance(command, model.Replace):
             new = (command.node,)
         if not self.hosts.keys() >= set(new):
-            raise UsageError(f"a simulation cannot create nodes: raise --nodes to include {', '.join(new)}")
+            raise UsageError(f"a simulation cannot create nodes: increase --nodes to include {', '.join(new)}")
         verb, argument = encode_order(command)
         self.hosts[leader].send_command(verb, argument)
         self.checker.counters.transfers += isinstance(command, model.Transfer)

@@ -84,7 +84,7 @@ def _scheduler_client(address: str) -> Iterator[Client]:
         from distributed import Client, KilledWorker
     except ImportError as error:
         raise EnvironmentFailed(
-            f"{SCHEME} needs distributed from the 'sweep' extra ({error}): "
+            f"{SCHEME} requires the 'distributed' package from the 'sweep' extra ({error}): "
             f"{extras.install_command('sweep', 'distributed')}"
         ) from error
     try:

@@ -108,7 +108,7 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
     type=click.Path(dir_okay=False),
     default="",
     metavar="FILE",
-    help="Run this script on every seed; - reads standard input.",
+    help="Run this script on every seed. Use '-' to read standard input.",
 )
 @click.option(
     "--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks instead of conditions sampled per seed."
@@ -126,8 +126,8 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
     "--gossip",
     "gossip_checks",
     is_flag=True,
-    help="Test gossip: run it at a live lab's rate, set and delete keys, and check that the state converges. "
-    "A gossip or failure detector bug implies this option.",
+    help="Test gossip convergence: set and delete keys while gossip runs at the same rate as in a live lab. "
+    "Enabled automatically when you inject a gossip or failure detector bug.",
 )
 @set_option
 @click.option("--jobs", type=click.IntRange(1, 1_024), default=1, show_default=True, help="Number of worker processes.")
@@ -153,7 +153,7 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
     "--repro",
     type=click.Path(dir_okay=False),
     default="",
-    help="Replay a saved failure. If the run differs, search --seeds for its violation.",
+    help="Replay a saved failure. If it no longer reproduces, search the --seeds range for the same violation.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the report as JSON.")
 def command(
@@ -335,7 +335,9 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
     if any(v["script"] and not v["conditions"]["calm"] for v in violations):
         lines.append("to run the script without the sampled network and disk conditions, add --calm")
     if any(map(_is_minimized, violations)):
-        lines.append("note: a minimized repro can fail at a different step than its seed, with different details")
+        lines.append(
+            "note: the failing step and details of a minimized repro can differ from those of the original run"
+        )
     if repro := next((v["repro"] for v in violations if v["repro"]), ""):
         blame = " --do blame" if has_injected_bug else ""
         lines.append(f"to find the cause: faultline debug {quote_path(repro)} --do 'why violation'{blame}")
@@ -361,9 +363,9 @@ def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
     def ms(name: str) -> str:
         return f"{conditions[name] / 1000:g} ms"
 
-    network = [f"latency {ms('latency_us')} plus up to {ms('jitter_us')}"]
+    network = [f"latency {ms('latency_us')} plus up to {ms('jitter_us')} of jitter"]
     if conditions["slow_message_share"]:
-        network.append(f"{conditions['slow_message_share']:.0%} of messages with a long delay")
+        network.append(f"{conditions['slow_message_share']:.0%} of messages heavily delayed")
     if not conditions["ordered_links"]:
         network.append("reordering")
     load = f"disk sync {ms('disk_us')}; clients {conditions['clients']}, think time {ms('think_us')}"

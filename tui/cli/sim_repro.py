@@ -157,7 +157,7 @@ def _finding_lines(label: str, finding: _Finding) -> Iterator[str]:
 
 def _search_lines(search: _Search) -> Iterator[str]:
     if search.violation is None:
-        yield f"search: not found in {search.runs} runs. The bug may still be present; use --seeds to search more."
+        yield f"search: not found in {search.runs} runs. The bug may still be present; use --seeds to try more seeds."
         return
     yield from _finding_lines(f"found again with seed {search.seed}", search.violation)
     if search.repro:

@@ -57,7 +57,7 @@ class LeaderCompleteness(Monitor):
         return self._violated(
             event.at_us,
             f"{event.node} is leader in term {event.term} without entry {commit.index}, "
-            f"committed in term {commit.term}",
+            f"which was committed in term {commit.term}",
             Observation(commit.node, commit.at_us, f"commits entry {commit.index} in term {commit.term}"),
             Observation(event.node, event.at_us, f"is leader in term {event.term}, {log_description}"),
         )

@@ -74,7 +74,7 @@ class NoConvictionAfterLocalPause(Monitor):
             f"convictions must be suspended for {settings.local_pause_us // MS} ms",
             Observation(node, pause.at_us, f"resumed after a pause of {pause.gap_us // MS} ms"),
             Observation(
-                node, verdict.at_us, f"convicted {verdict.subject} for {verdict.silence_us // MS} ms of silence"
+                node, verdict.at_us, f"convicted {verdict.subject} after {verdict.silence_us // MS} ms of silence"
             ),
             detail=ViolationDetail((node, verdict.subject), values=(str(pause.gap_us), str(verdict.silence_us))),
         )

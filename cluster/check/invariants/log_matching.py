@@ -77,7 +77,7 @@ class LogMatching(Monitor):
     ) -> Violation:
         return self._violated(
             event.at_us,
-            f"the logs of {known.node} and {event.node} both contain entries of term {run.term} but differ before them",
+            f"the logs of {known.node} and {event.node} both contain term {run.term}, but their earlier entries differ",
             Observation(
                 known.node, known.at_us, f"term {run.term} starts at {known.index} after term {known.after_term}"
             ),

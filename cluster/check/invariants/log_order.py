@@ -21,4 +21,8 @@ class LogOrder(Monitor):
         if event.applied <= event.commit <= event.last_index:
             return None
         indexes = f"applied {event.applied}, commit {event.commit}, last {event.last_index}"
-        return self._violated(event.at_us, f"{event.node}: {indexes}", Observation(event.node, event.at_us, indexes))
+        return self._violated(
+            event.at_us,
+            f"{event.node} has log indexes out of order: {indexes}",
+            Observation(event.node, event.at_us, indexes),
+        )

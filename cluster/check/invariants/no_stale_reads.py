@@ -104,7 +104,7 @@ class NoStaleReads(Monitor):
         return self._violated(
             line.at_us,
             f"{line.key}: {line.node} returned {value!r}, "
-            f"which {newest.value!r} had overwritten before the read started",
+            f"which was overwritten by {newest.value!r} before the read started",
             *([Observation(seen.node, seen.acked_us, f"acknowledged {value!r}")] if seen else []),
             Observation(newest.node, newest.invoked_us, f"received a write of {newest.value!r}"),
             Observation(newest.node, newest.acked_us, f"acknowledged {newest.value!r}"),

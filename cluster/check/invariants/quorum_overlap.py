@@ -33,7 +33,7 @@ class QuorumOverlap(Monitor):
         if previous is None or previous.term != event.term or previous.index >= event.index:
             return None
         if not quorums_intersect(previous.membership, event.membership):
-            return self._violation_of_overlap(event, previous, "although their quorums need not overlap")
+            return self._violation_of_overlap(event, previous, "although their quorums can be disjoint")
         if not previous.committed:
             return self._violation_of_overlap(event, previous, "before the previous change is committed")
         return None

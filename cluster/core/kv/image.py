@@ -87,7 +87,7 @@ def to_bytes(image: Image) -> bytes:
 def from_bytes(data: bytes | bytearray | memoryview) -> Image:
     """Decode and validate an image. Raise `ProtocolError` if it is invalid, or `NewerFormat` for a later version."""
     if len(data) > IMAGE_BYTES_MAX:
-        raise ProtocolError(f"image of {len(data)} bytes exceeds the limit of {IMAGE_BYTES_MAX}")
+        raise ProtocolError(f"snapshot image of {len(data)} bytes exceeds the limit of {IMAGE_BYTES_MAX}")
     try:
         version = _header_decoder.decode(data).version
         if version > IMAGE_VERSION:

@@ -246,7 +246,7 @@ def decode_write(data: bytes) -> Command:
     try:
         return decode_command(data)
     except UNDECODABLE as error:
-        raise ProtocolError(f"log entry holds no write: {error}") from error
+        raise ProtocolError(f"cannot decode the command in a log entry: {error}") from error
 
 
 # ---- replies --------------------------------------------------------------------------------------------------------

@@ -24,7 +24,8 @@ def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
     index = input.index
     if not (s.snapshot.index if s.snapshot else 0) < index <= min(s.applied, s.commit):
         raise InvariantViolation(
-            "a snapshot covers what is applied", f"snapshot at {index}, commit {s.commit}, applied {s.applied}"
+            "a snapshot covers what is applied",
+            f"invalid snapshot index {index} (commit index {s.commit}, applied index {s.applied})",
         )
     s.snapshot = s.unsaved_snapshot = Snapshot(index, s.log.term_at(index), s.history.at(index), input.data)
     s.log.compact(index - s.policy.snapshot_trailing)

@@ -153,7 +153,7 @@ def test_scripted_sweep_is_independent_of_the_process_count(last_seed: int) -> N
     [
         ("every 1s freeze", "freeze cannot be simulated: only a live lab can be frozen"),
         ("at 2 reset", "reset cannot be simulated: it needs a live lab"),
-        ("at 2 add n6", "a simulation cannot create nodes: raise --nodes to include n6"),
+        ("at 2 add n6", "a simulation cannot create nodes: increase --nodes to include n6"),
     ],
 )
 def test_unsupported_command_is_rejected_with_line_and_reason(line: str, said: str) -> None:

@@ -51,8 +51,10 @@ from tui.state import PreviewLine, Prompt, UiState, hints
 LOG_PANES = frozenset({"events", "journal"})
 LOG_SCREENS = frozenset({"live", "faults"})
 PLAYBACK_PERIOD_S = 0.25
-DEBUGGER_QUERY_HINT = "To ask why, press 4 to open the timeline and start message tracing. Then type :why there."
-MENU_HINT = "Press a key to choose a fault, then edit its command. esc cancels."
+DEBUGGER_QUERY_HINT = (
+    "The :why command needs message tracing. Press 4 to start it and open the timeline, then type :why."
+)
+MENU_HINT = "Press a key to choose a fault, then edit its command (esc to cancel)."
 
 
 class LabController(Controller):
@@ -285,7 +287,7 @@ class LabController(Controller):
             label="Keep running",
             short_label="Keep",
             hint="keep the lab",
-            explanation="k keeps the lab running; reconnect with faultline attach.",
+            explanation="Press k to keep the lab running; reconnect with faultline attach.",
             begin=lambda: self._dashboard.submit("keep"),
             is_done=lambda: store.view.kept,
         )

@@ -126,7 +126,7 @@ ACTIONS = (
         group="break",
         label="Disk",
         who="operator",
-        about="Make the target's disk slow, hang or fail. In this menu, k cancels and moves up one row, as in vi.",
+        about="Slow down, hang or fail the target's disk. Press k again to close the menu and move up one row.",
         keywords="inject a disk fault",
         risk="reversible",
     ),
@@ -174,7 +174,7 @@ ACTIONS = (
         label="Undo",
         text="undo",
         who="operator",
-        about="Undo your most recent active fault or tuning.",
+        about="Undo your most recent active fault or setting change.",
         keywords="undo the last fault",
     ),
     Action(
@@ -311,7 +311,7 @@ ACTIONS = (
         shown="space",
         group="target",
         label="Mark",
-        about="Mark or unmark the selected node. Faults target the marked nodes, or else the selected node.",
+        about="Mark or unmark the selected node. Faults target the marked nodes (default: the selected node).",
         keywords="target several nodes",
     ),
     Action(
@@ -360,7 +360,7 @@ ACTIONS = (
         shown="[",
         group="look",
         label="Older rumor",
-        about="Show the previous rumor ({ in a replay).",
+        about="Show the previous rumor. In a replay, use the { key.",
         order=1,
     ),
     Action(
@@ -370,7 +370,7 @@ ACTIONS = (
         shown="]",
         group="look",
         label="Newer rumor",
-        about="Show the next rumor (} in a replay).",
+        about="Show the next rumor. In a replay, use the } key.",
         order=1,
     ),
     Action(
@@ -381,7 +381,7 @@ ACTIONS = (
         shown="< >",
         group="target",
         label="Observer",
-        about="Chart the previous (<) or next (>) observer. ↑ and ↓ select the peer.",
+        about="Show the chart for the previous (<) or next (>) observer. Press ↑ or ↓ to select the peer.",
     ),
     Action(
         name="previous-observer",
@@ -391,7 +391,7 @@ ACTIONS = (
         shown="<",
         group="target",
         label="Previous observer",
-        about="Chart the previous observer.",
+        about="Show the chart for the previous observer.",
     ),
     Action(
         name="auto-pair",
@@ -400,7 +400,7 @@ ACTIONS = (
         shown="a",
         group="target",
         label="Auto",
-        about="Let the chart select the observer and peer: it follows the newest outage or false suspicion.",
+        about="Automatically select the observer and peer with the most recent outage or false suspicion.",
     ),
     Action(
         name="chart-span",
@@ -462,7 +462,7 @@ ACTIONS = (
         shown="7",
         group="screens",
         label="Phi",
-        about="A chart of φ over time for one observer and peer, and when each failure detector convicts.",
+        about="A chart of φ over time for one observer and peer, showing when each failure detector convicts the peer.",
         keywords="phi chart: compare phi accrual with a fixed timeout; heartbeats",
         order=7,
     ),
@@ -508,7 +508,7 @@ ACTIONS = (
         group="recording",
         label="Chapter",
         who="replay",
-        about="Jump to the next (n) or previous (N) chapter: a command or fault, and its effects.",
+        about="Jump to the next (n) or previous (N) chapter. A chapter covers one command or fault and its effects.",
         keywords="find out what happened, chapter by chapter",
     ),
     Action(

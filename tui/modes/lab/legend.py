@@ -33,7 +33,7 @@ _FAULT_MEANINGS = {
 }
 _LAG_MEANINGS = {
     lag.OLD_KEYS: "has outdated keys",
-    lag.OLD_GENERATION: "knows only an earlier generation",
+    lag.OLD_GENERATION: "has state from before a restart",
     lag.NEVER: "unknown to this observer",
     lag.NO_DATA: "no report from this observer",
     lag.SELF: "the node itself",
@@ -48,7 +48,7 @@ _CLUSTER_SYMBOLS = [
     Symbol("A B", "side.a", "partition sides, largest first"),
     Symbol("╳", "bad", "partition"),
     Symbol("✓", "good", "all checks pass", "ok"),
-    Symbol("φ", "warn", "suspicion: the chance of a false suspicion is 1 in 10^φ"),
+    Symbol("φ", "warn", "suspicion level: the chance of a false positive is 1 in 10^φ"),
 ]
 _REPLAY_SYMBOLS = [
     Symbol("▶ ‖", "text", "playing, paused", "> ="),
@@ -65,7 +65,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("╲ ╱╱", "line", "the node itself, no data", "\\ //"),
             Symbol("· ~", "line", "healthy link, degraded link"),
             Symbol("╎", "line", "boundary between partition sides", "|"),
-            Symbol("━ ╍", "leader", "time with a leader, without one", "="),
+            Symbol("━ ╍", "leader", "period with a leader, with no leader", "="),
             Symbol("n3+2", "text", "event on n3 and 2 other nodes"),
             Symbol(
                 "lag",
@@ -106,13 +106,13 @@ LEGENDS: dict[str, Legend] = {
         "Phi chart": [
             Symbol("┏━┓", "detector.akka", "φ of the deciding detector", "#"),
             Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, during a long silence", ".-'"),
-            Symbol("╍", "text", "threshold. The fixed timeout is scaled to reach it on expiry."),
+            Symbol("╍", "text", "φ threshold (the fixed timeout's curve reaches it at expiry)"),
             Symbol("•", "text", "heartbeat arrival", "*"),
             Symbol("~", "text", "mean interval between heartbeats"),
             Symbol("┄", "text", "the detector tolerates the silence"),
             Symbol("█", "text", "the detector convicts the peer"),
             Symbol("▸", "text", "deciding detector"),
-            Symbol("limit", "text", "silence after which the detector convicts"),
+            Symbol("limit", "text", "time without a heartbeat before the peer is convicted"),
             Symbol("╱╱", "nodata", "no data: the observer was paused or down", "//"),
         ],
         _NODES_HEADING: _NODE_SYMBOLS,

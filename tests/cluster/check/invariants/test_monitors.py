@@ -40,7 +40,7 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
     "a leader without a committed entry": (
         [role("n3", 100, "leader", 3), state("n3", 101, 3, 16, 17, role="leader", epoch=2)],
         "leader completeness",
-        "without entry 32, committed in term 2",
+        "without entry 32, which was committed in term 2",
     ),
     "different entries applied": ([mark("n3", 100, 32, 2, 0xBAD)], "state-machine safety", "index 32"),
     "different entries applied after a restart": (
@@ -132,12 +132,12 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
     "a leader that holds another entry where one was committed": (
         [state("n3", 100, 9, 32, 40, role="leader", epoch=2, runs=((1, 1), (17, 2), (30, 8)))],
         "leader completeness",
-        "without entry 32, committed in term 2",
+        "without entry 32, which was committed in term 2",
     ),
     "a term that begins at two places": (
         [state("n3", 100, 2, 32, 33, epoch=2, runs=((1, 1), (18, 2)))],
         "log matching",
-        "both contain entries of term 2",
+        "both contain term 2",
     ),
     "a term that follows two others": (
         [
@@ -145,12 +145,12 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
             state("n5", 101, 3, 0, 20, runs=((1, 1), (19, 3))),
         ],
         "log matching",
-        "both contain entries of term 3",
+        "both contain term 3",
     ),
     "a term that was there before it began": (
         [state("n4", 100, 2, 16, 20, runs=((9, 2),))],
         "log matching",
-        "both contain entries of term 2",
+        "both contain term 2",
     ),
     "a leader that nobody answers": (
         [state("n2", at_us, 2, 32, 33, role="leader", vote="n2", quorum_age_us=at_us - 70) for at_us in (96, 101)],
@@ -183,7 +183,7 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
     "a read of what was replaced": (
         [line(3, 100, "invoke", "read"), line(3, 101, "ok", "read", "old")],
         "reads are fresh",
-        "k: n2 returned 'old', which 'new' had overwritten",
+        "k: n2 returned 'old', which was overwritten by 'new'",
     ),
     "a read of nothing where something was written": (
         [line(3, 100, "invoke", "read"), line(3, 101, "ok", "read", None)],
@@ -203,12 +203,12 @@ PLANTED: dict[str, tuple[list[Event | HistoryLine], str, str]] = {
     "a group replaced by another at once": (
         [group("n2", 100, 40, 2, "n4 n5 n6", committed=False)],
         "quorums overlap",
-        "need not overlap",
+        "can be disjoint",
     ),
     "two voters more at once": (
         [group("n2", 100, 40, 2, "n1 n2 n3 n4 n5", committed=False)],
         "quorums overlap",
-        "need not overlap",
+        "can be disjoint",
     ),
     "two changes at once": (
         [

@@ -66,12 +66,12 @@ EFFECT_OF_FAULT = {
     "slow": "writes wait for the fastest majority, and the leader is stable while latency stays below "
     "the election timeout",
     "loss": "Raft retries until it gets a response, and gossip spreads through other peers",
-    "dup": "receivers must not apply a duplicate message twice",
+    "dup": "receivers must detect duplicates and apply each message only once",
     "reorder": "receivers must ignore stale messages that arrive late",
     "throttle": "messages queue on the throttled link, so the follower on that link lags",
     "skew": "Raft and φ measure intervals, not wall-clock time, so only a forward jump affects them",
     "drift": "the node's timeouts fire earlier or later than those of its peers",
-    "disk": "a node acknowledges only durable writes, so it responds late or not at all",
+    "disk": "the node must persist writes before acknowledging them, so it responds late or not at all",
 }
 
 TUNING_SHOWN_FOR_US = 5_000_000
@@ -429,14 +429,14 @@ RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
     _healthy,
 )
 HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
-    _lab_frozen: Hint("Press f to resume.", "Type resume to continue."),
-    _no_write_commits: Hint("Press 2 for details.", "Type why for details.", is_read_only=True),
-    _too_few_voters: Hint("", "Type nodes to list the nodes, or restart all to restart those that are down."),
-    _leaderless: Hint("", "Type why for details.", is_read_only=True),
-    _network_partitioned: Hint("", "Type heal to end the partition."),
-    _nodes_paused: Hint("", "Type heal to end the pause."),
-    _nodes_down: Hint("Press r to restart.", "Type restart all to restart the nodes that are down."),
-    _active_fault: Hint("Press H to heal.", "Type heal to end the fault."),
+    _lab_frozen: Hint("Press f to resume.", "Type 'resume' to continue."),
+    _no_write_commits: Hint("Press 2 for details.", "Type 'why' for details.", is_read_only=True),
+    _too_few_voters: Hint("", "Type 'nodes' to list the nodes, or 'restart all' to restart those that are down."),
+    _leaderless: Hint("", "Type 'why' for details.", is_read_only=True),
+    _network_partitioned: Hint("", "Type 'heal' to end the partition."),
+    _nodes_paused: Hint("", "Type 'heal' to end the pause."),
+    _nodes_down: Hint("Press r to restart.", "Type 'restart all' to restart the nodes that are down."),
+    _active_fault: Hint("Press H to heal.", "Type 'heal' to end the fault."),
 }
 
 

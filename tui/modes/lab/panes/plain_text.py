@@ -80,7 +80,7 @@ def describe_status(view: ClusterView) -> list[str]:
 
 
 def _active_fault_summary(view: ClusterView) -> list[str]:
-    return [f"{count(len(view.faults), 'active fault')}. Type faults for details."] if view.faults else []
+    return [f"{count(len(view.faults), 'active fault')}. Type 'faults' for details."] if view.faults else []
 
 
 def _describe_checks(view: ClusterView) -> str:
@@ -158,7 +158,7 @@ def answer_phi_query(view: ClusterView, arguments: list[str]) -> list[str]:
     if unknown := [name for name in names if name not in view.nodes]:
         return [f"Error: unknown node {unknown[0][:30]!r}. Choose from {', '.join(view.nodes)}."]
     if len(names) > 2 or len(set(names)) < len(names):
-        return ["Error: expected one peer and a different observer, as in phi n3 by n1."]
+        return ["Error: expected one peer and a different observer, such as 'phi n3 by n1'."]
     peer, observer = (*names, "", "")[:2]
     return describe_phi_chart(view, observer, peer)
 

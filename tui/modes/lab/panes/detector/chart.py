@@ -268,7 +268,7 @@ def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
         (("#" if ui.ascii else "█", "text"), (" convicts", "dim")),
         (("┄", "text"), (" tolerates", "dim")),
         (("▸", "text"), (" decides", "dim")),
-        (("limit:", "text"), (" silence that convicts", "dim")),
+        (("limit:", "text"), (" time to convict", "dim")),
         (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
         (("~", "text"), (" mean interval", "dim")),
     ]

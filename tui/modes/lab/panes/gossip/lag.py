@@ -230,7 +230,7 @@ def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, in
     """Return a sentence about the largest lag, and its style."""
     worst, observer, subject = _largest_in_table(table)
     if worst < WARN_HEARTBEATS:
-        long_text = "All nodes are up to date, allowing for the age of their reports."
+        long_text = "All nodes are up to date, apart from reporting delay."
         return long_text if width >= len(long_text) else "All nodes are up to date.", "good"
     interval = view.lab.gossip_interval_us if view.lab is not None else 0
     heartbeats_text = count(worst, "heartbeat")

@@ -29,7 +29,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the current leader's table, then those of stale leaders if they fit."""
     leader = current_leader(view)
     if leader is None:
-        return fit([[("No leader, so no replication.", "warn")]], width, height, ascii=ui.ascii)
+        return fit([[("No leader: replication stopped.", "warn")]], width, height, ascii=ui.ascii)
     table_rows = _table(view, ui, leader, width, height)
     for name, node in view.nodes.items():
         state = node.state

@@ -186,7 +186,7 @@ def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
     if not view.reigns:
         return [(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
     if not gap_lengths:
-        return [(f"{leaders}, never without a leader", "good")]
+        return [(f"{leaders}, no leaderless periods", "good")]
     totals = (
         f"{leaders}, {count(len(gap_lengths), 'gap')}: {duration(sum(gap_lengths))} without a leader, "
         f"longest {duration(max(gap_lengths))}"

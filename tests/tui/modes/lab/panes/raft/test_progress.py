@@ -83,4 +83,4 @@ def test_old_ack_is_styled_bad() -> None:
 
 
 def test_no_replication_without_leader() -> None:
-    assert joined_text(progress.rows(sample.no_leader(), UiState(), 80, 9)) == "No leader, so no replication."
+    assert joined_text(progress.rows(sample.no_leader(), UiState(), 80, 9)) == "No leader: replication stopped."

@@ -41,7 +41,7 @@ def test_the_shortest_gap_takes_a_cell() -> None:
     assert rows[0].count("▒") == 1
     never = lines(ribbon.rows(reigned(("n1", 0, 30_000), ("n2", 30_000, 0)), UiState(), 80, 4))
     assert "▒" not in never[0]
-    assert "never without a leader" in never[2]
+    assert "no leaderless periods" in never[2]
 
 
 def test_terms_are_labelled_and_drawn_to_scale() -> None:
