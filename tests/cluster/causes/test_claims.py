@@ -162,7 +162,7 @@ def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
 @pytest.mark.slow
 @pytest.mark.timeout(1_800)
 def test_no_false_claim_in_10_000_answers(capsys):
-    tally = Tally()
+    tally = check_runs([WITH_SNAPSHOTS], 240)  # random faults rarely make a snapshot discard an entry
     for seed in range(100):
         check_run(Setup(seed=seed, steps=6_000 if seed % 10 else 25_000), 120, tally)  # snapshots need long runs
         if seed % 4 == 0:
