@@ -167,12 +167,17 @@ def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list
     return [clip(((f" {line.text}", "text" if line.tone == "hint" else "warn"),), width) for line in shown]
 
 
+def preview_height(prompt: Prompt, width: int) -> int:
+    """Return the number of rows that show a prompt's whole preview."""
+    return sum(len(wrap(line.text, max(8, width - 1))) or 1 for line in prompt.preview)
+
+
 def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[PreviewLine]:
     """Continue long lines on further rows while rows are left."""
     spare = height - len(lines)
     shown: list[PreviewLine] = []
     for text, tone in lines:
-        parts = _wrap_line(text, max(8, width), spare + 1) if spare and len(text) > width else [text]
+        parts = _wrap_line(text, max(8, width), spare + 1) if len(text) > width else [text]
         spare -= len(parts) - 1
         shown += [PreviewLine(part, tone) for part in parts]
     return shown

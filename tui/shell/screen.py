@@ -20,7 +20,7 @@ from textual.message import Message
 
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.view import ClusterView
-from tui.shell.footer import key_rows, pressed_rows, prompt_rows
+from tui.shell.footer import key_rows, pressed_rows, preview_height, prompt_rows
 from tui.shell.mode import View
 from tui.shell.painter import Painter, Pane
 from tui.state import ModeView, Row, UiState
@@ -34,6 +34,7 @@ MIN_SIZE = (60, 18)  # below this size, only the "terminal too small" notice is 
 MULTI_PANE_SIZE = (100, 30)  # below this size, one pane is shown at a time
 WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
+PREVIEW_LINES_DEFAULT = 2  # the height of #narrator in the stylesheet
 HEAD_EDGES = 6  # the cells of a frame's top border that the heading cannot use
 
 # The keys that Textual handles itself: unconditional quit, and the command palette.
@@ -65,6 +66,7 @@ class ModeScreen(CompleteFrames):
         super().__init__()
         self._sheet = sheet
         self._painter = painter
+        self._preview_lines = 0  # the height of an enlarged preview, or 0
         self._layout_key: tuple[object, ...] = ()
         self.single = False  # whether one pane is shown at a time
         self.replay = False
@@ -151,6 +153,7 @@ class ModeScreen(CompleteFrames):
         self.update_layout(ui, self.item_count(view))
         if self.has_class("-tiny"):
             return self._bar("card").show(_too_small_rows(*self.size))
+        self._fit_preview(ui)
         changed = self._frame_rows(view, ui, position)
         panes = self.shown_panes()
         for index, pane in enumerate(panes):
@@ -165,6 +168,20 @@ class ModeScreen(CompleteFrames):
             rows = self._painter.rows(pane.name, view, ui, widget.cells, widget.lines_free)
             changed += widget.show(rows, head, self._frame_footer(ui, len(panes)), lit)
         return changed
+
+    def _fit_preview(self, ui: UiState) -> None:
+        """Make room for the command line's preview, up to a quarter of the screen.
+
+        The space does not shrink until the prompt closes, so that the prompt does not jump with every key.
+        """
+        lines = 0
+        if ui.prompt is not None and ui.prompt.is_line:
+            wanted = min(preview_height(ui.prompt, self.size.width), self.size.height // 4)
+            lines = max(self._preview_lines, wanted if wanted > PREVIEW_LINES_DEFAULT else 0)
+        if lines != self._preview_lines:
+            self._preview_lines = lines
+            self._bar("narrator").styles.min_height = lines
+            self.lay_out_now()
 
     def item_count(self, view: View) -> int:
         """Return the number of items that the panes are sized for. The default is the number of nodes."""
