@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
+TABLE_PANES = (*SIDES, "differences")
 WRITE_VERB = "write:"
 WRITE_HINT = "Press space or enter to send each word, or esc to stop typing."
 
@@ -208,7 +209,7 @@ class IncidentController(Controller):
     # ---- selection --------------------------------------------------------------------------------------------------
 
     def move(self, by: int) -> None:
-        """Move the focused pane's cursor among incidents, settings, violations or processes."""
+        """Move the focused pane's cursor among incidents, settings, violations or processes, or scroll its table."""
         ui = self._store.ui
         view = self._view
         if ui.screen == "incidents":
@@ -217,6 +218,8 @@ class IncidentController(Controller):
             else:
                 self._move_selection("slug", tuple(entry.slug for entry in view.catalog), by)
                 self._load_selected_incident()
+        elif self._scroll_table(by):
+            return
         elif self._dashboard.pane() == "toggles":
             self._move_selection("setting", tuple(setting.name for setting in view.settings), by)
         elif self._dashboard.pane() == "incident_verdict":
@@ -229,8 +232,31 @@ class IncidentController(Controller):
             self._move_selection("process", view.processes(self._state.side), by)
 
     def scroll(self, lines: int) -> None:
-        """Scroll the details, whose offset counts from the top."""
-        self._store.act(r.Scrolled(-lines))
+        """Scroll the details or a zoomed table. Their offset counts from the top."""
+        if self._store.ui.screen == "run":
+            self._scroll_table(-lines)
+        else:
+            self._store.act(r.Scrolled(-lines))
+
+    def to_newest(self) -> None:
+        """Jump to the last row of a zoomed table, or else reset the scroll offset."""
+        if not self._scroll_table(r.SCROLL_MAX):
+            super().to_newest()
+
+    def _scroll_table(self, by: int) -> bool:
+        """Scroll a zoomed table down by `by` rows. Return False if the focused pane has no rows to scroll to."""
+        ui = self._store.ui
+        name = self._dashboard.pane()
+        if not ui.zoom or name not in TABLE_PANES or not (sizes := self._dashboard.row_panes(name)):
+            return False
+        # Imported on first use, because importing the panes would slow down startup.
+        from tui.modes.incidents.panes import broken, differences, fixed, scrolling
+
+        rows = {"broken": broken.rows, "canonical": fixed.rows, "differences": differences.rows}[name]
+        last = scrolling.last_offset(lambda at: rows(self._view, at, sizes[0].cells, sizes[0].lines_free), ui)
+        offset = min(max(0, min(ui.scroll, last) + by), last)
+        self._store.act(r.Scrolled(offset - ui.scroll))
+        return last > 0
 
     def turn(self, by: int) -> None:
         """Move the focus by `by` panes, skipping the run panel of the side that is not selected."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -123,6 +124,9 @@ class Bench:
 
     def pane(self) -> str:
         return self._finished_run()[self.ui.pane - 1].name
+
+    def row_panes(self, name: str) -> list[SimpleNamespace]:
+        return [SimpleNamespace(cells=78, lines_free=16)]  # a zoomed pane at 80x24
 
     def _finished_run(self) -> tuple[Pane, ...]:
         panes = PANES.get(self.ui.screen, LiveScreen.PANES)

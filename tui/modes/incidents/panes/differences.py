@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from msgspec.structs import replace
 
 from scenarios.watch.differences import Change, Differences, Value
-from tui.modes.incidents.panes import final_texts
+from tui.modes.incidents.panes import final_texts, scrolling
 from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, listed, pad, width_of, wrapped
@@ -23,6 +23,7 @@ _MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
 _NAMES_MAX = 30
 _NAMES_LISTED_MAX = 3
 _GAP = 2
+_ZOOMED_TABLE_LINES_MIN = 3  # the heading, one row to scroll, and the count of the other rows
 _LABEL_WIDTH = 14  # width of the label column
 _PROSE_WIDTH_MAX = 118  # preferred maximum width of prose, including its label
 
@@ -38,10 +39,11 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     above, table, below = _drop_blank_lines(parts, height, blank_min=1)
     if len(above) + len(table) + len(below) > height:
         above, table, below = _drop_blank_lines(_parts(view, comparison, width, explained=False), height)
-    table_height = max(2, height - len(above) - len(below))
+    table_height = max(_ZOOMED_TABLE_LINES_MIN if ui.zoom else 2, height - len(above) - len(below))
     if len(table) > table_height:
         hidden = len(table) - table_height + 1
-        table = [*table[: table_height - 1], [(f"  … {hidden} more", "dim")]]
+        visible = table[1 + scrolling.first_row(ui, hidden) :][: table_height - 2]
+        table = [table[0], *visible, [(f"  {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]]
     return fit([*above, *table, *below], width, height, ascii=ui.ascii)
 
 

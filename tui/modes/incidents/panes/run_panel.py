@@ -6,7 +6,8 @@ panel, and `all_runs` holds the runs whose panels must line up. A column is deci
 
 Invariants:
 - A red value comes from such a condition, not from the oracle, and has a glyph. Only the first line shows the verdict.
-- If not all rows fit, rows that are red on either side or named by a violation are kept.
+- If not all rows fit, rows that are red on either side or named by a violation are kept. In a zoomed pane, the
+  other rows follow them and can be scrolled into view.
 - Corresponding rows are at the same height on both sides.
 - Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest.
 """
@@ -16,7 +17,7 @@ from __future__ import annotations
 from scenarios.spec.view import Column
 from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes import cells, curves, ring, strips, texts, tiles
+from tui.modes.incidents.panes import cells, curves, ring, scrolling, strips, texts, tiles
 from tui.modes.incidents.panes.run_status import has_manual_actions, process_glyph, run_state_text
 from tui.modes.incidents.panes.servers import current_activity, racks
 from tui.modes.incidents.panes.values import (
@@ -109,7 +110,7 @@ def render_diagram(
     if view.tiles and width >= tiles.MIN_WIDTH * len(view.column) and height >= tiles.MIN_HEIGHT:
         return tiles.rows(run, all_runs, ui, width, height - (bool(view.note) and height > tiles.MIN_HEIGHT))
     if view.column and view.column[-1].strip:
-        return strips.rows(run, width, height - bool(view.note))
+        return strips.rows(run, width, height - bool(view.note), ui)
     return None
 
 
@@ -161,7 +162,9 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
     rows_are_processes = run.view.rows == "process"
     all_names = sorted(all_names, key=lambda name: (len(name), name)) if rows_are_processes else all_names
     names = _select_rows(all_names, all_runs, max(0, height - 1))
-    hidden = len(all_names) - len(names) + run.omitted_rows
+    hidden = len(all_names) - len(names)
+    if first := scrolling.first_row(ui, hidden):
+        names = list(dict.fromkeys((*names, *all_names)))[first : first + len(names)]
     texts = _cell_texts(run, names)
     named = _named_by_verdict(run)
     texts_by_run = [_cell_texts(side_run, names) for side_run in all_runs]
@@ -187,9 +190,12 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
             pad(spans, offset)
             spans.append(texts[name][i])
         lines.append(spans)
-    if hidden:
+    if ui.zoom and hidden:
+        omitted = f" ({run.omitted_rows} more are not tracked)" if run.omitted_rows else ""
+        lines.append([(f" {scrolling.describe_hidden_rows(ui, hidden)}{omitted}", "dim")])
+    elif hidden or run.omitted_rows:
         can_zoom = not ui.zoom and ui.pane <= len(SIDES)  # z enlarges the focused pane
-        lines.append([(f" … {hidden} more{': z to enlarge' if can_zoom else ''}", "dim")])
+        lines.append([(f" … {hidden + run.omitted_rows} more{': z to enlarge' if can_zoom else ''}", "dim")])
     return lines
 
 

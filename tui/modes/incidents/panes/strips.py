@@ -18,21 +18,23 @@ import msgspec
 from scenarios.spec.view import Column, Strip, evaluate_test
 from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
+from tui.modes.incidents.panes import scrolling
 from tui.modes.incidents.panes.values import glyph_and_style
-from tui.state import Span
+from tui.state import Span, UiState
 from tui.widgets.drawing.spans import pad, width_of
 
 SHADES = "·░░░▒▒▒▓▓█"
 MARK = "◆"
 GAP = 2
 STRIP_CELLS_MIN = 8
+UNZOOMED = UiState()
 
 
-def rows(run: RunView, width: int, height: int) -> list[list[Span]]:
+def rows(run: RunView, width: int, height: int, ui: UiState = UNZOOMED) -> list[list[Span]]:
     """Render a heading, then each table row: its name, its ordinary columns and its strip."""
     all_names = sorted(run.rows, key=lambda name: (len(name), name))
     hidden = len(all_names) - height + 2 if len(all_names) > height - 1 else 0
-    names = all_names[: max(0, len(all_names) - hidden)]
+    names = all_names[scrolling.first_row(ui, hidden) :][: max(0, len(all_names) - hidden)]
     if not names:
         return []
     column = run.view.column[-1]
@@ -69,7 +71,7 @@ def rows(run: RunView, width: int, height: int) -> list[list[Span]]:
             [(" " * starts[-1], ""), *_merge_spans(cells[start : start + cells_per_line])]
             for start in range(cells_per_line, cells_per_line * lines_per_strip, cells_per_line)
         ]
-    return [*lines, [(f" … {hidden} more", "dim")]] if hidden else lines
+    return [*lines, [(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if hidden else lines
 
 
 def _decode_strip(run: RunView, name: str, i: int) -> Strip:

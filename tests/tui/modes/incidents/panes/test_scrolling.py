@@ -1,0 +1,61 @@
+"""Scrolling of zoomed tables on the run screen."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.watch.differences import Change, Differences, Row, Value
+from tests.tui.modes.incidents.panes.test_strips import sketch
+from tests.tui.modes.incidents.panes.test_table import OVER, pair
+from tests.tui.modes.incidents.test_controller import Bench
+from tui.modes.incidents.panes import broken, differences
+from tui.modes.incidents.state import IncidentState
+from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
+
+ROWS = 40
+
+
+def zoomed(kind: str) -> Bench:
+    if kind == "differences":
+        changed = tuple(Row((f"u{i}",), (Change(Value("2"), Value("1")),)) for i in range(ROWS))
+        view = replace(OVER, differences=Differences("units", ("paid",), changed, ROWS, {}, {}))
+        return Bench(view, pane=COMPARISON_PANE).press("z")
+    if kind == "strips":
+        return Bench(replace(OVER, runs={"broken": sketch(*[{"levels": "11"}] * ROWS)})).press("z")
+    return Bench(pair(ROWS, {"broken": set(range(ROWS)) - {37}, "canonical": set(range(ROWS))})).press("z")
+
+
+def visible_rows(bench: Bench) -> set[str]:
+    pane = differences if bench.pane() == "differences" else broken
+    rows = pane.rows(bench.store.get(IncidentView), bench.ui, 78, 16)
+    return {found[1] for row in rows if (found := re.match(r" +(u\d+|row \d+)", "".join(text for text, _ in row)))}
+
+
+@pytest.mark.parametrize("key", ["down", "pagedown"])
+@pytest.mark.parametrize("kind", ["table", "strips", "differences"])
+def test_keys_reach_every_row_of_a_zoomed_table(kind: str, key: str) -> None:
+    bench = zoomed(kind)
+    seen = visible_rows(bench)
+    assert 0 < len(seen) < ROWS
+    for _ in range(ROWS):
+        seen |= visible_rows(bench.press(key))
+    assert len(seen) == ROWS
+
+
+@pytest.mark.parametrize("kind", ["table", "strips", "differences"])
+def test_scrolling_stops_at_the_last_row(kind: str) -> None:
+    bench = zoomed(kind)
+    process = bench.ui.of(IncidentState).process
+    last_page = visible_rows(bench.press("end"))
+    assert visible_rows(bench.press("pagedown", "down")) == last_page
+    assert len(visible_rows(bench.press("up")) - last_page) == 1
+    assert bench.ui.of(IncidentState).process == process
+
+
+def test_arrows_select_a_process_if_the_zoomed_table_fits() -> None:
+    bench = Bench(pair(3, {side: set() for side in SIDES})).press("z")
+    process = bench.ui.of(IncidentState).process
+    assert bench.press("down").ui.of(IncidentState).process != process

@@ -1,0 +1,37 @@
+"""Scrolling for the tables of the run screen. A table scrolls only while its pane is zoomed."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from tui.state import Row, UiState
+
+OFFSET_MAX = 100_000
+
+
+def first_row(ui: UiState, hidden: int) -> int:
+    """Return the index of the first visible row of a table in which `hidden` rows do not fit."""
+    return min(ui.scroll, hidden) if ui.zoom else 0
+
+
+def describe_hidden_rows(ui: UiState, hidden: int) -> str:
+    """Count the rows that do not fit. In a zoomed pane, also give their direction and the keys that scroll."""
+    if not ui.zoom:
+        return f"… {hidden} more"
+    above = first_row(ui, hidden)
+    counts = (f"{count} more {where}" for count, where in ((above, "above"), (hidden - above, "below")) if count)
+    return f"… {', '.join(counts)}: ↑ ↓ to scroll"
+
+
+def last_offset(render: Callable[[UiState], list[Row]], ui: UiState) -> int:
+    """Return the scroll offset at which a pane shows its last row, or 0 if the pane does not scroll.
+
+    A pane chooses between a diagram and a table as it renders, so only its output shows how far it can scroll.
+    """
+    end = render(replace(ui, scroll=OFFSET_MAX))
+    if render(replace(ui, scroll=0)) == end:
+        return 0
+    return bisect_left(range(OFFSET_MAX), True, key=lambda offset: render(replace(ui, scroll=offset)) == end)
