@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 SCRIPT_CLIENT = "script"
-NOTHING_TO_UNDO = "nothing to undo: the script has no active faults or setting changes"
+NOTHING_TO_UNDO = "nothing to undo: the script has no active faults or tuning changes"
 # Called before faults end, with their numbers and with whether the command heals everything.
 BeforeHealing = Callable[[Sequence[int], bool], None]
 
