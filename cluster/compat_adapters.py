@@ -48,7 +48,7 @@ class Quick:
     def _copy_verdict(self) -> None:
         self.state = self._checker.state
         if self.state == VIOLATED:
-            self.place = self._checker.place
+            self.place = self._checker.position
 
 
 def canonical(command: BaseCommand) -> str:

@@ -65,8 +65,8 @@ class DashboardOptions(NamedTuple):
     """
 
     modes: Sequence[Mode[Any]] = ()
-    begin: Callable[[FaultlineApp], None] | None = None
-    kept: Path | None = None
+    on_start: Callable[[FaultlineApp], None] | None = None
+    state_dir: Path | None = None
     config: Config = Config()
 
 
@@ -89,9 +89,9 @@ class FaultlineApp(App[None]):
         *,
         theme: str = "",
         selectors: dict[str, Selector] | None = None,
-        staging: DashboardOptions | None = None,
+        dashboard_options: DashboardOptions | None = None,
     ) -> None:
-        self._options = options = staging or DashboardOptions()
+        self._options = options = dashboard_options or DashboardOptions()
         self.modes = load_modes(*options.modes)
         stylesheets = [mode.stylesheet for mode in self.modes.modes if mode.stylesheet is not None]
         super().__init__(css_path=["shell/styles.tcss", *stylesheets])
@@ -100,7 +100,7 @@ class FaultlineApp(App[None]):
         if session.observer and not ui.observer:
             ui = replace(ui, observer=True)
         self._session = session
-        self.store = Store(initial, ui, seat=getattr(session, "name", ""))
+        self.store = Store(initial, ui, client_name=getattr(session, "name", ""))
         config = options.config
         self._clock: FrameClock | None = None
         self._screens: dict[str, ModeScreen] = {}
@@ -112,15 +112,15 @@ class FaultlineApp(App[None]):
         self._quit_handler = QuitHandler(self, at_once=config.of("quit") == "at-once")
         self.takes_mouse = config.of("mouse") == "on"
         command = config.of("clipboard")
-        self._system_clipboard = Clipboard(self, options.kept, None if command == OSC52 else command)
+        self._system_clipboard = Clipboard(self, options.state_dir, None if command == OSC52 else command)
         self._copying = CopyHandler(self, self._system_clipboard)
         self.lost = ""  # the error message, if the session ended unexpectedly
-        self._theming = ThemeManager(self, theme, config, self._options.kept)
-        self.ground = self._theming.set_background
+        self._theming = ThemeManager(self, theme, config, self._options.state_dir)
+        self.set_terminal_background = self._theming.set_background
         self._sheet = ThemeStyles(self.current_theme)
 
     @property
-    def complaints(self) -> list[str]:
+    def errors(self) -> list[str]:
         """The UI errors to print after the terminal has been restored."""
         return [*self.painter.tracebacks.values(), *([self.lost] if self.lost else [])]
 
@@ -142,10 +142,10 @@ class FaultlineApp(App[None]):
         self.theme_changed_signal.subscribe(self, lambda _: self._restyle())
         await self._show_screen()
         self.run_worker(self._follow_session(), name="session", exit_on_error=False)
-        for warning in self._options.config.complaints:
-            self.say(warning, bad=True)
-        if self._options.begin is not None:
-            self._options.begin(self)
+        for warning in self._options.config.warnings:
+            self.show_toast(warning, bad=True)
+        if self._options.on_start is not None:
+            self._options.on_start(self)
         self.context.start()
 
     def on_unmount(self) -> None:
@@ -159,19 +159,19 @@ class FaultlineApp(App[None]):
             async for batch in self._session.events():
                 responses = self.store.feed(batch)
                 if self._clock is not None and any(is_key_result(event) for event in batch):
-                    self._clock.request_for_response(news=any(is_new_leader(event) for event in batch))
+                    self._clock.request_for_response(urgent=any(is_new_leader(event) for event in batch))
                 for answer in responses:
                     self.clear_notifications()  # the previous command's toast is out of date
                     if not answer.ok:
-                        self.say(answer.answer or f"{answer.text} was rejected", bad=True)
+                        self.show_toast(answer.message or f"{answer.command} was rejected", bad=True)
                     elif answer.undoable:
-                        self.say(f"{answer.text}   (u to undo)")
-                    elif answer.asked:
-                        self.say(answer.line)
+                        self.show_toast(f"{answer.command}   (u to undo)")
+                    elif answer.informative:
+                        self.show_toast(answer.line)
         except FaultlineError as error:
             self.lost = str(error)
         closed = self.store.view.closed
-        self.say(self.lost or (f"lab stopped: {closed}" if closed else "lab stopped"), bad=bool(self.lost))
+        self.show_toast(self.lost or (f"lab stopped: {closed}" if closed else "lab stopped"), bad=bool(self.lost))
 
     def _resync(self, view: ClusterView) -> None:
         self.store.jump(view)
@@ -189,7 +189,7 @@ class FaultlineApp(App[None]):
     def request_frame(self) -> None:
         """Repaint with the next frame."""
         if self._clock is not None:
-            self._clock.request(counting=self.store.counting)
+            self._clock.request(counters_only=self.store.only_counters_changed)
 
     # ---- painting ---------------------------------------------------------------------------------------------------
 
@@ -211,12 +211,12 @@ class FaultlineApp(App[None]):
                 screen.repaint(view, ui)
             if isinstance(screen, CompleteFrames):
                 screen.write_delayed_frame()
-        if self._motion.behind:
-            self._motion.behind = False
+        if self._motion.has_delayed_update:
+            self._motion.has_delayed_update = False
             self.request_frame()
         # Screen magnifiers follow the terminal cursor, so put it on the open prompt or else on the selection.
-        named = ("narrator",) if ui.prompt is not None else (self.pane(), "overlay")
-        chosen = (pane.chosen_cell() for name in named for pane in self.row_panes(name))
+        named = ("narrator",) if ui.prompt is not None else (self.focused_pane(), "overlay")
+        chosen = (pane.cursor_position() for name in named for pane in self.row_panes(name))
         self.cursor_position = next(filter(None, chosen), self.cursor_position)
 
     def _current_screen_name(self) -> str:
@@ -243,7 +243,7 @@ class FaultlineApp(App[None]):
 
     def _request_immediate_frame(self) -> None:
         if self._clock is not None:
-            self._clock.request(by_hand=True)
+            self._clock.request(from_input=True)
 
     def _restyle(self) -> None:
         self._sheet = ThemeStyles(self.current_theme)
@@ -291,7 +291,7 @@ class FaultlineApp(App[None]):
 
     def on_overlay_turned(self, message: Overlay.Turned) -> None:
         if message.by:
-            self.context.current.turn_overlay(message.by)
+            self.context.current.step_overlay(message.by)
         self._request_immediate_frame()
 
     # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
@@ -304,10 +304,10 @@ class FaultlineApp(App[None]):
         try:
             request = await self._session.submit(text)
         except FaultlineError as error:
-            self.say(str(error), bad=True)
+            self.show_toast(str(error), bad=True)
         else:
-            if self.store.ui.newcomer:
-                save_choice(self._options.config, self._options.kept, SENT_COMMAND_KEY, "yes")
+            if self.store.ui.is_new_user:
+                save_choice(self._options.config, self._options.state_dir, SENT_COMMAND_KEY, "yes")
             self.store.track_command(request, text)
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
@@ -319,7 +319,7 @@ class FaultlineApp(App[None]):
 
         self.push_screen(ConfirmScreen(text, sentence, typed), answered)
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         """Show a toast for a few seconds. `bad` marks it as an error."""
         has_audience = self.store.ui.presenting or self.modes.current(self.store.ui).for_audience
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
@@ -347,18 +347,18 @@ class FaultlineApp(App[None]):
                 self.push_screen(self.modes.load_overlay(what)(self._sheet, self.painter, *arguments))
                 self._request_immediate_frame()
 
-    def begin(self, work: Coroutine[Any, Any, None], name: str) -> None:
+    def run_in_background(self, work: Coroutine[Any, Any, None], name: str) -> None:
         """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
 
         async def guarded() -> None:
             try:
                 await work
             except FaultlineError as error:
-                self.say(str(error), bad=True)
+                self.show_toast(str(error), bad=True)
 
         self.run_worker(guarded(), name=name, group="background", exit_on_error=False)
 
-    def pane(self) -> str:
+    def focused_pane(self) -> str:
         screen = self._screens.get(self.store.ui.screen)
         panes = screen.shown_panes() if screen is not None else ()
         return panes[(self.store.ui.pane - 1) % len(panes)].name if panes else ""
@@ -371,15 +371,15 @@ class FaultlineApp(App[None]):
         panes = self.screen.panes if isinstance(self.screen, CompleteFrames) else ()
         return [pane for pane in panes if name in ("", pane.pane) and pane.display and pane.region.area]
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         """Quit, after confirmation if that would stop a lab or a run."""
         self._quit_handler.begin()
 
     def action_help_quit(self) -> None:
         """Handle ctrl+c on any screen: copy the selected text if there is any, otherwise quit."""
         if not self._copying.copy_selection():
-            self.leave()
+            self.request_quit()
 
-    def panes(self) -> int:
+    def pane_count(self) -> int:
         screen = self._screens.get(self.store.ui.screen)
         return len(screen.shown_panes()) if screen is not None else 1

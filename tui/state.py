@@ -55,9 +55,9 @@ class StatusText(msgspec.Struct, frozen=True):
     def shortest(self) -> str:
         return self.short or self.text
 
-    def fitted(self, room: int) -> str:
-        """Return the full text if it fits into `room` cells, else the short form."""
-        return self.text if len(self.text) <= room else self.shortest
+    def fitted(self, max_width: int) -> str:
+        """Return the full text if it fits into `max_width` cells, else the short form."""
+        return self.text if len(self.text) <= max_width else self.shortest
 
 
 class Prompt(msgspec.Struct, frozen=True):
@@ -70,22 +70,22 @@ class Prompt(msgspec.Struct, frozen=True):
         history_offset: How many entries back in the history the line came from, or 0 for a new line.
     """
 
-    verb: str
+    kind: str
     label: str
     value: str = ""
     preview: tuple[PreviewLine, ...] = ()
-    at: int = -1
-    recalled: int = 0
+    caret_index: int = -1
+    history_offset: int = 0
     choices: tuple[tuple[str, str], ...] = ()  # the keys and labels of a menu
 
     @property
     def is_line(self) -> bool:
         """Whether the prompt takes a line of text, not a single key."""
-        return self.verb == "/" or self.verb.endswith(":")
+        return self.kind == "/" or self.kind.endswith(":")
 
     @property
     def caret(self) -> int:
-        return len(self.value) if self.at < 0 else min(self.at, len(self.value))
+        return len(self.value) if self.caret_index < 0 else min(self.caret_index, len(self.value))
 
 
 class ModeState(msgspec.Struct, frozen=True):
@@ -146,11 +146,11 @@ class UiState(msgspec.Struct, frozen=True):
     mode: str = "LIVE"
     speed: float = 1.0
     paused: bool = False
-    last: StatusText = StatusText()
-    lab: bool = True
+    status: StatusText = StatusText()
+    has_lab: bool = True
     waiting: str = ""
-    newcomer: bool = False
-    past: tuple[str, ...] = ()
+    is_new_user: bool = False
+    history: tuple[str, ...] = ()
     tabs: tuple[Tab, ...] = ()
     records: tuple[ModeState, ...] = ()
 

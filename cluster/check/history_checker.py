@@ -56,10 +56,10 @@ class KeyViolation(msgspec.Struct, frozen=True):
     """A non-linearizable prefix of one key's history.
 
     Attributes:
-        position: The position at which the prefix ends.
+        place: The position at which the prefix ends.
         operation: The operation that completed at that position.
-        has_appends: Whether the key has appends.
-        initial_values: The initial values that were tried.
+        grows: Whether the key has appends.
+        starts: The initial values that were tried.
     """
 
     key: str
@@ -74,10 +74,10 @@ class HistoryResult(msgspec.Struct, frozen=True):
 
     Attributes:
         verdict: "linearizable", "not-linearizable" or "unknown".
-        violations: At most one violation per key, earliest first.
+        findings: At most one violation per key, earliest first.
         undecided: The reason for each key whose result is unknown.
         steps: The work done, which is the same on every machine.
-        required_initial_values: For each key that is linearizable only if it did not start absent, the initial values
+        first_values: For each key that is linearizable only if it did not start absent, the initial values
             that make it linearizable.
     """
 
@@ -147,14 +147,14 @@ class KeyChecker:
         self.steps += self._register_checker.steps - before
         if self._register_checker.state == UNKNOWN:
             # Too hard for the register checker: later slices use the depth-first search.
-            stuck = self._register_checker.place
+            stuck = self._register_checker.position
             self._register_checker = None
             self.uses_search = True
             if stuck > 0:
                 self._seek_violation_near(stuck)
         elif self._register_checker.state:
             self.state = self._register_checker.state
-            self.position = self._register_checker.place
+            self.position = self._register_checker.position
             self.valid_initial_values = self._register_checker.valid_initial_values
             self._register_checker = None
 
@@ -279,7 +279,7 @@ def check_history(
     Args:
         steps_max: The search steps allowed beyond those of an easy search.
         initial: The initial value of every key as EDN text, None for absent, or `UNSTATED`.
-        on_progress: A callback that periodically receives the progress.
+        tell: A callback that periodically receives the progress.
 
     Raises:
         Malformed: A value does not fit the model, or is spelled in two ways.

@@ -94,7 +94,7 @@ class Operations(msgspec.Struct, frozen=True):
     Attributes:
         by_key: The operations of each key, in invocation order.
         completed: How many of the `count` operations returned ok.
-        skipped: The number of skipped items, by reason (a plural noun phrase).
+        passed_over: The number of skipped items, by reason (a plural noun phrase).
     """
 
     model: str

@@ -40,15 +40,15 @@ from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024
-# Limits on retained configurations and on steps per completion. With more than `CROWD` pending
+# Limits on retained configurations and on steps per completion. With more than `HIGH_CONCURRENCY` pending
 # operations, the lower limits apply, because searching for one linearization (see `burst`) is then cheaper.
 CONFIGS_MAX = 1_024
 STEPS_MAX = 4_000
-CROWD = 32
+HIGH_CONCURRENCY = 32
 # The number of reached configurations that a new one is tested against for dominance.
 DOMINANCE_CANDIDATES_MAX = 32
-CROWD_CONFIGS_MAX = 64
-CROWD_STEPS_MAX = 500
+HIGH_CONCURRENCY_CONFIGS_MAX = 64
+HIGH_CONCURRENCY_STEPS_MAX = 500
 # With `approximate`: the most configurations, and the most identical indeterminate operations, before some are dropped.
 APPROXIMATE_CONFIGS_MAX = 16
 APPROXIMATE_INDETERMINATE_MAX = 16
@@ -107,7 +107,7 @@ class Configurations:
 
     @property
     def _is_highly_concurrent(self) -> bool:
-        return len(self._ops) - self._indeterminate.bit_count() > CROWD
+        return len(self._ops) - self._indeterminate.bit_count() > HIGH_CONCURRENCY
 
     @property
     def is_certain(self) -> bool:
@@ -270,7 +270,7 @@ class Configurations:
     def _configurations_after(self, starts: list[Config], goal: Op) -> Configs:
         """Return the configurations that result from linearizing `goal` now, after only the operations it may need."""
         bit = goal.bit
-        steps_max = CROWD_STEPS_MAX if self._is_highly_concurrent else STEPS_MAX
+        steps_max = HIGH_CONCURRENCY_STEPS_MAX if self._is_highly_concurrent else STEPS_MAX
         cas_candidates = self._useful_cas_mask(goal)
         target = self._required_values(goal)
         if not cas_candidates and goal.f != "cas":
@@ -394,7 +394,7 @@ class Configurations:
             len(configs) <= APPROXIMATE_CONFIGS_MAX and len({state for state, _, _ in configs}) == len(configs)
         ):
             return configs  # dominance requires equal states
-        configs_max = CROWD_CONFIGS_MAX if self._is_highly_concurrent else CONFIGS_MAX
+        configs_max = HIGH_CONCURRENCY_CONFIGS_MAX if self._is_highly_concurrent else CONFIGS_MAX
         kept: list[Config] = []
         by_state: dict[Value, list[DominanceMasks]] = {}
         # Configurations with the fewest linearized mutations come first, because they dominate.

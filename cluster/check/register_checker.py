@@ -51,7 +51,7 @@ class RegisterChecker:
         self._steps_of_dropped_runs = 0
         self.invocations_checked = self.completions_checked = 0
         self.state = ""
-        self.place = -1
+        self.position = -1
 
     @property
     def steps(self) -> int:
@@ -146,11 +146,11 @@ class RegisterChecker:
         """Drop the violated runs, recording the furthest position that any of them reached."""
         if any(run.history.state == UNKNOWN for run in self._runs):
             self.state = UNKNOWN
-            self.place = max(run.history.violated_us for run in self._runs)
+            self.position = max(run.history.violated_us for run in self._runs)
             return
         for run in self._runs:
             if run.history.state == VIOLATED:
-                self.place = max(self.place, run.history.violated_us)
+                self.position = max(self.position, run.history.violated_us)
                 self._steps_of_dropped_runs += run.history.step_counter.steps
         self._runs = [run for run in self._runs if run.history.state == OK]
         if not self._runs:

@@ -36,7 +36,7 @@ class Violation(msgspec.Struct, frozen=True):
         observations: For an invariant, the structured form of each `witness` line.
     """
 
-    light: str
+    check_name: str = msgspec.field(name="light")
     at_us: Micros
     evidence: str
     witness: tuple[str, ...] = ()

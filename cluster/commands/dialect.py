@@ -24,33 +24,33 @@ class Dialect(msgspec.Struct, frozen=True):
     """The valid targets and settings of a lab or an incident run.
 
     Attributes:
-        atom: The pattern of a single target, such as `n3` or `leader`.
-        one: How errors refer to one target: "a node or a role".
-        either: The wording of `one` at the start of a longer list of alternatives: "a node, a role".
-        named: The wording of `one` with examples of valid targets.
-        known: The candidates for "did you mean" hints.
+        target_pattern: The pattern of a single target, such as `n3` or `leader`.
+        target_noun: How errors refer to one target: "a node or a role".
+        target_noun_in_list: `target_noun` as it starts a longer list of alternatives: "a node, a role".
+        target_noun_with_examples: The wording of `target_noun` with examples of valid targets.
+        suggested_targets: The candidates for "did you mean" hints.
         check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.
-        of_run: Whether this is the dialect of an incident run.
+        is_incident: Whether this is the dialect of an incident run.
         failpoints: The failpoints that `arm` accepts, such as "pay.before_charge@w1".
         editors: The processes that `type` accepts.
     """
 
-    atom: re.Pattern[str]
-    one: str
-    either: str
-    named: str
-    known: tuple[str, ...]
+    target_pattern: re.Pattern[str]
+    target_noun: str
+    target_noun_in_list: str
+    target_noun_with_examples: str
+    suggested_targets: tuple[str, ...]
     check_setting: Callable[[Word, Word], tuple[str, str]]
-    of_run: bool = False
+    is_incident: bool = False
     failpoints: tuple[str, ...] = ()
     editors: tuple[str, ...] = ()
 
-    def atoms(self, text: str) -> tuple[str, ...]:
+    def parse_target(self, text: str) -> tuple[str, ...]:
         """Parse one target, ignoring case, and expand a node range such as `n1-n3`. Return () if it is invalid."""
         name = text.lower()
-        if self.atom.match(name):
+        if self.target_pattern.match(name):
             return (name,)
-        span = None if self.of_run else _SPAN.match(name)
+        span = None if self.is_incident else _SPAN.match(name)
         if span is None:
             return ()
         first = int(span[1])
@@ -59,8 +59,8 @@ class Dialect(msgspec.Struct, frozen=True):
 
     def suggestions_for(self, text: str) -> tuple[str, ...]:
         """Return the "did you mean" candidates for an invalid target."""
-        number = None if self.of_run else _NUMBERED.match(text.lower())
-        return (f"n{number[1]}", *self.known) if number is not None else self.known
+        number = None if self.is_incident else _NUMBERED.match(text.lower())
+        return (f"n{number[1]}", *self.suggested_targets) if number is not None else self.suggested_targets
 
 
 LAB = Dialect(

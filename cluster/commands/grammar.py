@@ -57,7 +57,7 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     if name in _VERBS_WITH_FREE_TEXT:
         end = first.column - 1 + len(first.text)
         rest = split(" " * end + text[end:], signs=False)
-    verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.of_run else None)
+    verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
     if verb is None:
         raise UnknownVerb(first, _suggested_verb(name, dialect))
     line = Line(
@@ -80,7 +80,7 @@ def _words(text: str, dialect: Dialect) -> list[Word]:
         normalized = normalized.replace("=", " ")
         words = split(normalized, signs=False)
     # The verb is never merged with the next word, even in `rumor , he said`.
-    rest = merge_words(normalized, words[1:], lambda word: bool(dialect.atoms(word)))
+    rest = merge_words(normalized, words[1:], lambda word: bool(dialect.parse_target(word)))
     return [*words[:1], *(Word(">", word.column) if word.text == "->" and not is_set else word for word in rest)]
 
 
@@ -93,14 +93,14 @@ def _verb_name(word: Word) -> str:
 def _suggested_verb(verb: str, dialect: Dialect) -> str:
     if verb in RUN_BY_NAME:
         return " (available only in an incident run)"
-    if verb == "why" and not dialect.of_run:
+    if verb == "why" and not dialect.is_incident:
         return (
             " (available only in the debugger: record with --record FILE --messages, then run 'faultline debug FILE')"
         )
     suggested = _VERB_SYNONYMS.get(verb.lower())
     if suggested:
         return f" (did you mean {suggested!r}?)"
-    return did_you_mean(verb, (*(known.name for known in VERBS), "kill", *(RUN_BY_NAME if dialect.of_run else ())))
+    return did_you_mean(verb, (*(known.name for known in VERBS), "kill", *(RUN_BY_NAME if dialect.is_incident else ())))
 
 
 def _take_duration_at_end(line: Line) -> None:

@@ -26,7 +26,7 @@ class Line:
 
     Attributes:
         words: The words that have not been consumed.
-        lasts: Whether the verb accepts a trailing `for 3s`.
+        accepts_duration: Whether the verb accepts a trailing `for 3s`.
         for_us: That duration, or 0 if none was given.
         parse: Parses a nested command, as in `every 5s COMMAND`.
     """
@@ -45,7 +45,7 @@ class Line:
         self.dialect = dialect
         self.verb = verb
         self.words = rest
-        self.lasts = lasts
+        self.accepts_duration = lasts
         self.parse = parse
         self.for_us = 0
 
@@ -68,7 +68,7 @@ class Line:
 
     def _duration_hint(self, extra: str) -> str:
         """Return a hint for a surplus word that may have been meant as the fault's duration."""
-        if not self.lasts:
+        if not self.accepts_duration:
             return ""
         if self.for_us:
             return " (give one duration, such as 90s)" if read_duration(extra) is not None else ""
@@ -91,9 +91,9 @@ def parse_target_list(line: Line, word: Word) -> Targets:
         atom = Word(piece.strip(), column + len(piece) - len(piece.lstrip()))
         if not atom.text:
             raise ParseError(column, "expected a node or a role on both sides of the comma")
-        found = line.dialect.atoms(atom.text)
+        found = line.dialect.parse_target(atom.text)
         if not found:
-            raise invalid_word(atom, line.dialect.named, line.dialect.suggestions_for(atom.text))
+            raise invalid_word(atom, line.dialect.target_noun_with_examples, line.dialect.suggestions_for(atom.text))
         atoms += [name for name in found if name not in atoms]
         column += len(piece) + 1
     return tuple(atoms)
@@ -101,12 +101,12 @@ def parse_target_list(line: Line, word: Word) -> Targets:
 
 def starts_with_target(line: Line, word: Word) -> bool:
     """Return whether `word` starts with a valid target."""
-    return bool(line.dialect.atoms(word.text.split(",")[0].strip()))
+    return bool(line.dialect.parse_target(word.text.split(",")[0].strip()))
 
 
 def take_targets(line: Line) -> Targets:
     """Consume one or more targets, separated by commas, spaces or `and`."""
-    atoms = list(parse_target_list(line, line.take(line.dialect.one)))
+    atoms = list(parse_target_list(line, line.take(line.dialect.target_noun)))
     while line.words:
         if line.words[0].key in ("and", "&") and len(line.words) > 1 and starts_with_target(line, line.words[1]):
             line.words.pop(0)

@@ -10,23 +10,25 @@ from cluster.commands.verbs.keep import Keep
 from cluster.commands.verbs.lab_time import Freeze, Pace, PaceStep, RunTo, Thaw
 from cluster.commands.verbs.machine import Disk, Drift, Skew
 from cluster.commands.verbs.membership import Add, Remove, Replace, Rumour, Transfer
-from cluster.commands.verbs.network import Cut, CutShape, Isolate, Slow, Spoil, Throttle
+from cluster.commands.verbs.network import Isolate, Latency, Partition, RandomLinkFault, ShapedPartition, Throttle
 from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Every, Expect
-from cluster.commands.verbs.settings import SetToggle, Tune
+from cluster.commands.verbs.settings import SetSetting, Tune
 from cluster.core.types import Micros
 
 # Every fault expires. The default is long enough for a demo, and short enough that it is not forgotten.
 LEASE_DEFAULT_US: Micros = 600_000_000
 PAUSE_DEFAULT_US: Micros = 10_000_000  # a pause models a GC or a stalled VM, which are short
 
-Fault = Cut | CutShape | Isolate | Pause | Crash | Slow | Spoil | Throttle | Skew | Drift | Disk
-GroupCommand = Add | Remove | Replace
-RunCommand = DropResponse | HoldResponse | Arm | Type  # only in an incident run
+Fault = (
+    Partition | ShapedPartition | Isolate | Pause | Crash | Latency | RandomLinkFault | Throttle | Skew | Drift | Disk
+)
+MembershipCommand = Add | Remove | Replace
+IncidentCommand = DropResponse | HoldResponse | Arm | Type  # only in an incident run
 TimeCommand = Freeze | Thaw | RunTo | Pace | PaceStep  # control the lab clock
 Leased = Fault | Every  # stay active until they expire or are healed
-DrillCommand = Every | Expect  # only in a lab
+ScriptingCommand = Every | Expect  # only in a lab
 Command = (
     Fault
     | Restart
@@ -39,15 +41,15 @@ Command = (
     | Messages
     | Reset
     | Transfer
-    | GroupCommand
+    | MembershipCommand
     | Put
     | Get
     | Workload
     | Rumour
-    | SetToggle
+    | SetSetting
     | Tune
-    | RunCommand
-    | DrillCommand
+    | IncidentCommand
+    | ScriptingCommand
 )
 
 
@@ -63,41 +65,41 @@ __all__ = [
     "Arm",
     "Command",
     "Crash",
-    "Cut",
-    "CutShape",
     "Disk",
     "Drift",
-    "DrillCommand",
     "DropResponse",
     "Every",
     "Expect",
     "Fault",
     "Freeze",
     "Get",
-    "GroupCommand",
     "Heal",
     "HoldResponse",
+    "IncidentCommand",
     "Isolate",
     "Keep",
+    "Latency",
     "Leased",
     "Links",
+    "MembershipCommand",
     "Messages",
     "Pace",
     "PaceStep",
+    "Partition",
     "Pause",
     "Put",
+    "RandomLinkFault",
     "Remove",
     "Replace",
     "Reset",
     "Restart",
     "Resume",
     "Rumour",
-    "RunCommand",
     "RunTo",
-    "SetToggle",
+    "ScriptingCommand",
+    "SetSetting",
+    "ShapedPartition",
     "Skew",
-    "Slow",
-    "Spoil",
     "Targets",
     "Thaw",
     "Throttle",

@@ -14,6 +14,9 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     "cluster.check.once": {
         "OnceCount.strange": "unexpected",
     },
+    "cluster.commands.verbs.network": {
+        "LinkCommand.which": "links_text",
+    },
     "cluster.core.detect.detector": {
         "FailureDetector.beliefs": "assessments",
         "FailureDetector.froze": "record_local_pause",
@@ -29,6 +32,13 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
     },
     "cluster.telemetry.view": {
         "ClusterView.heard_us": "latest_event_us",
+        "ClusterView.lights": "checks",
+        "ClusterView.reigns": "leader_terms",
+        "ClusterView.seats": "clients",
+        "ClusterView.stood_us": "freeze_duration_us",
+        "ClusterView.until": "freeze_condition",
+        "ClusterView.waiting": "commit_progress",
+        "VerdictView.late_us": "detection_us",
     },
     "scenarios.catalog": {
         "CatalogEntry.card": "spec",
@@ -158,6 +168,18 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "RunView.toggles": "settings",
         "RunView.went_ns": "workload_start_ns",
         "RunView.worked_s": "workload_elapsed_s",
+    },
+    "tui.shell.screen": {
+        "ModeScreen.PULSE": "SUMMARY",
+    },
+    "tui.state": {
+        "Prompt.at": "caret_index",
+        "Prompt.recalled": "history_offset",
+        "Prompt.verb": "kind",
+        "UiState.lab": "has_lab",
+        "UiState.last": "status",
+        "UiState.newcomer": "is_new_user",
+        "UiState.past": "history",
     },
 }
 

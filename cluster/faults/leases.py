@@ -30,7 +30,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
     """An active fault or repeating command.
 
     Attributes:
-        asked: The command as it was requested, before its targets were resolved.
+        requested_text: The command as it was requested, before its targets were resolved.
         by: The client that requested it.
         until_us: The deadline, or 0 if only an operator ends the lease.
         plan: This lease's part of the fault plan. Empty for pauses and crashes.
@@ -38,7 +38,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
 
     id: int
     command: model.Leased
-    asked: str
+    requested_text: str
     by: str
     targets: tuple[NodeId, ...]
     began_us: Micros
@@ -147,7 +147,7 @@ class LeaseTable:
         lease = Lease(
             id=fault_id,
             command=command,
-            asked=asked,
+            requested_text=asked,
             by=by,
             targets=command.touched(roster),
             began_us=now,
@@ -245,13 +245,13 @@ def _is_node_fault(command: model.Leased) -> bool:
 
 def _link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
     match command:
-        case model.Slow(delay_us=delay, jitter_us=jitter):
+        case model.Latency(delay_us=delay, jitter_us=jitter):
             return LinkFault(source, target, delay_us=delay, jitter_us=jitter, lease=fault_id)
-        case model.Spoil(verb="loss", chance=chance):
+        case model.RandomLinkFault(verb="loss", chance=chance):
             return LinkFault(source, target, loss=chance, lease=fault_id)
-        case model.Spoil(verb="dup", chance=chance):
+        case model.RandomLinkFault(verb="dup", chance=chance):
             return LinkFault(source, target, duplicate=chance, lease=fault_id)
-        case model.Spoil(verb="reorder", chance=chance):
+        case model.RandomLinkFault(verb="reorder", chance=chance):
             return LinkFault(source, target, reorder=chance, lease=fault_id)
         case model.Throttle(bytes_per_s=rate):
             return LinkFault(source, target, bytes_per_s=rate, lease=fault_id)

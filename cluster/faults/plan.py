@@ -53,7 +53,7 @@ class Decision(msgspec.Struct, frozen=True):
     """The delay of each copy of a message to send (none if it is dropped), and the id of the responsible fault."""
 
     delays_us: tuple[Micros, ...]
-    blame: int = 0
+    fault_id: int = 0
 
 
 # Drift factors multiply. Beyond these limits a clock would stop, or overflow the integers in messages.
@@ -68,9 +68,9 @@ def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
     if fault is None:
         return PASS
     if fault.cut or (fault.loss > 0 and dice.random() < fault.loss):
-        return Decision(delays_us=(), blame=fault.lease)
+        return Decision(delays_us=(), fault_id=fault.lease)
     copies = 2 if fault.duplicate > 0 and dice.random() < fault.duplicate else 1
-    return Decision(delays_us=tuple(_delay(fault, dice) for _ in range(copies)), blame=fault.lease)
+    return Decision(delays_us=tuple(_delay(fault, dice) for _ in range(copies)), fault_id=fault.lease)
 
 
 def _delay(fault: LinkFault, rng: Rng) -> Micros:

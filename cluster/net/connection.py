@@ -51,7 +51,7 @@ class FramedConnection(asyncio.Protocol, Generic[T]):
     # ---- sending ------------------------------------------------------------------------------------------------
 
     @property
-    def gone(self) -> bool:
+    def is_closed(self) -> bool:
         """Whether the connection is closing, closed or not yet open."""
         return self._transport is None or self._transport.is_closing()
 
@@ -66,7 +66,7 @@ class FramedConnection(asyncio.Protocol, Generic[T]):
 
     def send(self, codec: Codec[Any], message: Any) -> None:
         """Encode and send a message. Do nothing if the connection is closed."""
-        if not self.gone:
+        if not self.is_closed:
             self.write(codec.encode(message))
 
     def write(self, frames: bytes) -> None:

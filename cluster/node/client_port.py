@@ -40,14 +40,14 @@ class ClientPort:
     def submit(self, session: ClientSession, requests: list[wire.ClientRequest]) -> None:
         """Queue the requests from one socket read, and reject those that exceed a limit."""
         accepted_requests: list[FromClient] = []
-        room = self._inbox.room
+        room = self._inbox.free_request_slots
         for request in requests:
             operation = request.operation
             kind = type(request.operation)
             if kind in _WATCH_COMMANDS:
                 self._enqueue_requests(accepted_requests)
                 accepted_requests = []
-                room = self._inbox.room
+                room = self._inbox.free_request_slots
                 self._forward_watch_command(session, operation)  # type: ignore[arg-type]
             elif session.inflight >= INFLIGHT_MAX or request.id in session.watches or len(accepted_requests) >= room:
                 self._reject(session, request, full=len(accepted_requests) >= room)

@@ -38,7 +38,7 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
     Attributes:
         index: The last entry that was recovered. `term` is its term.
         entries: The number of entries that came from the log rather than the snapshot.
-        cut_bytes: The size of the torn write that was discarded.
+        torn_bytes: The size of the torn write that was discarded.
         damage: One line for each damaged place in the log.
         last_seen: The highest index seen in the damaged log if it was not recovered, otherwise 0.
     """
@@ -47,7 +47,7 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
     term: int
     entries: int
     keys: int
-    cut_bytes: int
+    torn_bytes: int = msgspec.field(name="cut_bytes")
     nodes: tuple[str, ...]
     damage: tuple[str, ...] = ()
     last_seen: int = 0
@@ -86,7 +86,7 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
         raise
     last_seen = salvaged.last_seen if salvaged.last_seen > store.applied else 0
     return Recovery(
-        store.applied, term, entries, len(store), recovered_log.cut_bytes, nodes, salvaged.damage, last_seen
+        store.applied, term, entries, len(store), recovered_log.torn_bytes, nodes, salvaged.damage, last_seen
     )
 
 

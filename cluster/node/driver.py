@@ -140,7 +140,7 @@ class Driver:
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
         if self._shim.apply(plan, now_us):
-            own = self._shim.own
+            own = self._shim.node_fault
             self._clock.set_fault(own.skew_us, own.drift, now_us)
             self._storage.set_fault(own.disk, own.disk_delay_us)
         self._control.queue_event(FaultHeard(self._replica.node, at_us, self._shim.version))
@@ -169,14 +169,14 @@ class Driver:
             self._transport = self._recorder.transport
             if self._breakpoints is not None:
                 self.inbox = self._breakpoints.inbox
-            self._recorder = self._breakpoints = self._shim.lost = self._shim.doubled = None
+            self._recorder = self._breakpoints = self._shim.on_drop = self._shim.on_duplicate = None
         if sink is not None:
             now = self._clock.now(self._lab_clock.now(true_us()))
             self._recorder = recorder = StepRecorder(self._replica, self._transport, sink, now, first_step_kind)
             self._replica = recorder  # type: ignore[assignment]
             self._transport = ReportingTransport(recorder)  # type: ignore[assignment]
-            self._shim.lost = recorder.record_drop
-            self._shim.doubled = recorder.record_duplicate
+            self._shim.on_drop = recorder.record_drop
+            self._shim.on_duplicate = recorder.record_duplicate
 
     def set_breakpoints(self, patterns: tuple[Pattern, ...], version: int) -> None:
         """Set the breakpoints. They take effect only while steps are being recorded."""

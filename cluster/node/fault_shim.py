@@ -32,22 +32,22 @@ class FaultShim:
     """Drops, delays, duplicates and throttles messages between a node and its sockets.
 
     Attributes:
-        own: This node's clock and disk faults.
+        node_fault: This node's clock and disk faults.
         dropped: The number of messages dropped per peer since the process started.
-        lost: An optional callback for each dropped message.
-        doubled: An optional callback for each duplicated message.
-        faulty: Whether any outgoing link has a fault. If not, callers may bypass `send`.
+        on_drop: An optional callback for each dropped message.
+        on_duplicate: An optional callback for each duplicated message.
+        has_outgoing_faults: Whether any outgoing link has a fault. If not, callers may bypass `send`.
     """
 
     def __init__(self, node: NodeId, rng: Rng) -> None:
         self.node = node
-        self.own = NodeFault(node)
+        self.node_fault = NodeFault(node)
         self.version = 0
         self.dropped: dict[NodeId, int] = {}
-        self.lost: DropCallback | None = None
-        self.doubled: DuplicateCallback | None = None
+        self.on_drop: DropCallback | None = None
+        self.on_duplicate: DuplicateCallback | None = None
         self._rng = rng
-        self.faulty = False
+        self.has_outgoing_faults = False
         self._outgoing_faults: dict[NodeId, LinkFault] = {}
         self._blocked_sources: dict[NodeId, int] = {}  # source -> fault id
         self._free_at_us: dict[NodeId, Micros] = {}  # when each throttled link will have drained
@@ -61,11 +61,11 @@ class FaultShim:
             return False
         self.version = plan.version
         self._outgoing_faults = {link.target: link for link in plan.links if link.source == self.node}
-        self.faulty = bool(self._outgoing_faults)
+        self.has_outgoing_faults = bool(self._outgoing_faults)
         self._blocked_sources = {
             link.source: link.lease for link in plan.links if link.target == self.node and link.cut
         }
-        self.own = next((fault for fault in plan.nodes if fault.node == self.node), NodeFault(self.node))
+        self.node_fault = next((fault for fault in plan.nodes if fault.node == self.node), NodeFault(self.node))
         self._free_at_us = {peer: at for peer, at in self._free_at_us.items() if self._throttle_rate(peer)}
         self._release_healed_links(now_us)
         return True
@@ -79,8 +79,8 @@ class FaultShim:
         delays_us = decide(fault, len(data), self._rng).delays_us
         if not delays_us:
             self._drop(to, data, "cut" if fault.cut else "loss", fault.lease)
-        elif len(delays_us) > 1 and self.doubled is not None:
-            self.doubled(to, data)
+        elif len(delays_us) > 1 and self.on_duplicate is not None:
+            self.on_duplicate(to, data)
         for delay_us in delays_us:
             wait_us = self._throttle_wait_us(fault, len(data), now_us)
             if wait_us is None:
@@ -99,9 +99,9 @@ class FaultShim:
 
     def report_blocked(self, source: NodeId, messages: Iterable[Any]) -> None:
         """Pass incoming messages that a partition blocked to the drop callback."""
-        if self.lost is not None:
+        if self.on_drop is not None:
             for message in messages:
-                self.lost(source, self.node, message, "cut", self._blocked_sources.get(source, 0))
+                self.on_drop(source, self.node, message, "cut", self._blocked_sources.get(source, 0))
 
     def due_us(self) -> Micros | None:
         """Return when the next delayed message is due, or None."""
@@ -127,8 +127,8 @@ class FaultShim:
 
     def _drop(self, to: NodeId, data: bytes, reason: str, fault_id: int) -> None:
         self._count_drop(to)
-        if self.lost is not None:
-            self.lost(self.node, to, data, reason, fault_id)
+        if self.on_drop is not None:
+            self.on_drop(self.node, to, data, reason, fault_id)
 
     def _throttle_rate(self, peer: NodeId) -> int:
         fault = self._outgoing_faults.get(peer)

@@ -60,13 +60,13 @@ class Inbox:
         self._add_messages([FromGossip(sender, message)])
 
     @property
-    def room(self) -> int:
+    def free_request_slots(self) -> int:
         """The number of client requests that still fit."""
         return CLIENTS_MAX - len(self._clients)
 
     def add_requests(self, requests: list[FromClient]) -> None:
         """Queue client requests. The caller must check the capacity first, and reject the excess."""
-        assert len(requests) <= self.room, "the caller checks for room first"
+        assert len(requests) <= self.free_request_slots, "the caller checks for room first"
         self._clients += requests
         self._wake()
 

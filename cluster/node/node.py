@@ -132,7 +132,7 @@ class Node:
         driver.start(self._transport, self._storage, self._plan)
         if self._is_recording:
             driver.record(self._control.send_step_reports, START)
-            driver.set_breakpoints(parse_breakpoints(self._breakpoints.at), self._breakpoints.version)
+            driver.set_breakpoints(parse_breakpoints(self._breakpoints.patterns), self._breakpoints.version)
         self._report_ready(recovered, replica)
 
     def end(self, code: int = EXIT_OK) -> None:
@@ -200,10 +200,10 @@ class Node:
         elif isinstance(message, SetBreakpoints):
             self._breakpoints = message
             if self._driver is not None:
-                self._driver.set_breakpoints(parse_breakpoints(message.at), message.version)
+                self._driver.set_breakpoints(parse_breakpoints(message.patterns), message.version)
         elif isinstance(message, ResumeNodes):
             if self._driver is not None:
-                self._driver.resume(lose=self.spec.node in message.lose)
+                self._driver.resume(lose=self.spec.node in message.drop_at)
         elif isinstance(message, MembersChanged):
             self._members.update(message.members)
             if self._driver is not None:
@@ -238,8 +238,8 @@ class Node:
 
     def _report_ready(self, recovered: RecoveredState, replica: Replica) -> None:
         spec = self.spec
-        if recovered.cut_bytes:
-            self.warn("torn", f"disk: discarded a torn write of {recovered.cut_bytes} bytes")
+        if recovered.torn_bytes:
+            self.warn("torn", f"disk: discarded a torn write of {recovered.torn_bytes} bytes")
         membership = None if replica.raft is None else replica.raft.config_at(recovered.committed[0])
         last_index, last_term = recovered.last
         ready = NodeReady(

@@ -11,14 +11,14 @@ class RecoveredState(msgspec.Struct, frozen=True):
     """The recovered hard state, log and snapshot.
 
     Attributes:
-        cut_bytes: The size of the torn write that was discarded.
+        torn_bytes: The size of the torn write that was discarded.
         base: The index and term of the entry before `entries`.
         committed: The index and term of the newest entry known to be committed.
     """
 
     hard: HardState
     entries: list[Entry]
-    cut_bytes: int
+    torn_bytes: int
     snapshot: Snapshot | None = None
     base: tuple[int, int] = (0, 0)
     committed: tuple[int, int] = (0, 0)

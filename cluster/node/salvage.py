@@ -92,7 +92,7 @@ def _undamaged_replays(paths: Sequence[Path], damage: list[CorruptLog]) -> Itera
     cut_bytes = 0
     for path in paths:
         try:
-            cut_bytes = segment_files.read_segment(replay, path, last=path == paths[-1]).cut_bytes
+            cut_bytes = segment_files.read_segment(replay, path, last=path == paths[-1]).torn_bytes
         except CorruptLog as error:
             damage.append(error)
             yield replay, 0

@@ -162,11 +162,11 @@ class SegmentedLog:
         self._writer = WalWriter(replay.salt, replay.sequence, origin)
         segment_files.mark_all_followed(segments)
         newest = segments[-1]
-        if newest.cut_bytes:
-            segment_files.overwrite(newest.path, bytes(newest.cut_bytes), newest.written)
+        if newest.torn_bytes:
+            segment_files.overwrite(newest.path, bytes(newest.torn_bytes), newest.valid_bytes)
         self._header = newest.header
-        self._tail = SegmentTail(newest.path, replay.segments, newest.size, newest.written)
-        return newest.cut_bytes
+        self._tail = SegmentTail(newest.path, replay.segments, newest.size, newest.valid_bytes)
+        return newest.torn_bytes
 
     def _create_segment(self, number: int, first_sequence: int, min_free_bytes: int) -> SegmentTail:
         """Durably create a segment with room for `min_free_bytes`. All earlier records must be durable."""

@@ -114,7 +114,7 @@ class Transport:
         if self._last_encoded is None or self._last_encoded[0] is not message:
             self._last_encoded = message, self.codec.encode(message)
         self.sent += 1
-        if self._shim.faulty:
+        if self._shim.has_outgoing_faults:
             self._shim.send(to, self._last_encoded[1], self._queue, now_us)
         else:
             self._queue(to, self._last_encoded[1])
@@ -161,8 +161,8 @@ class Transport:
         queue = (self._dialers.get(to) or self._dialer_to(to)).send_queue
         if queue.send(frame):
             self._queues_to_flush[queue] = None
-        elif self._shim.lost is not None:
-            self._shim.lost(self._identity.node, to, frame, "full" if queue.connected else "down", 0)
+        elif self._shim.on_drop is not None:
+            self._shim.on_drop(self._identity.node, to, frame, "full" if queue.connected else "down", 0)
 
     def _open_peer(self, proof: wire.Proof, transport: asyncio.Transport) -> PeerSession:
         """Open an authenticated peer's session. Reject a stale epoch, and close the peer's previous connection."""

@@ -33,11 +33,11 @@ class Exit(msgspec.Struct, frozen=True):
         crashed: Whether the process failed on its own, rather than being terminated from outside.
     """
 
-    how: str
+    description: str
     signal: str
     code: int | None
-    last_words: tuple[str, ...]
-    by_itself: bool
+    log_tail: tuple[str, ...]
+    crashed: bool
 
 
 class OutOfMemoryKills:
@@ -66,15 +66,15 @@ def describe_exit(status: int, log_tail: tuple[str, ...] = (), *, out_of_memory:
     stripped = (line.strip(_TRACEBACK_DRAWING) for line in reversed(log_tail))
     reason = next((text for text in stripped if any(map(str.isalpha, text))), "")
     if status == 0:  # an unrequested clean exit means that something else asked the process to stop
-        return Exit(f"exited with 0, probably after a SIGTERM {FROM_OUTSIDE}", "", 0, log_tail, by_itself=False)
+        return Exit(f"exited with 0, probably after a SIGTERM {FROM_OUTSIDE}", "", 0, log_tail, crashed=False)
     if status > 0:
         how = f"exited with {status}: {reason}" if reason else f"exited with {status}"
-        return Exit(how, "", status, log_tail, by_itself=True)
+        return Exit(how, "", status, log_tail, crashed=True)
     name = signal_name(-status)
     if -status in _CRASH_SIGNALS:
-        return Exit(f"{name}: {reason}" if reason else name, name, None, log_tail, by_itself=True)
+        return Exit(f"{name}: {reason}" if reason else name, name, None, log_tail, crashed=True)
     oom_note = " (killed by the kernel: out of memory)" if out_of_memory and -status == signal.SIGKILL else ""
-    return Exit(f"{name} {FROM_OUTSIDE}{oom_note}", name, None, log_tail, by_itself=False)
+    return Exit(f"{name} {FROM_OUTSIDE}{oom_note}", name, None, log_tail, crashed=False)
 
 
 def signal_name(number: int) -> str:

@@ -56,19 +56,21 @@ class RunDir:
         os.close(self._lock)
 
 
-def base_dir(wanted: str = "", *, of: str = "") -> Path:
+def base_dir(explicit: str = "", *, purpose: str = "") -> Path:
     """Return the parent of this user's run directories, creating it if needed.
 
-    Without `wanted`, use the first safe default location: a login session may inherit another user's runtime
-    directory, or have none. `of` selects a sibling base for something other than labs, such as "incidents".
+    Without `explicit`, use the first safe default location: a login session may inherit another user's runtime
+    directory, or have none. `purpose` selects a sibling base for something other than labs, such as "incidents".
     Raise `EnvironmentFailed` if no location is safe to use.
     """
-    if wanted:
-        return _prepare_base(Path(wanted), private=False)
+    if explicit:
+        return _prepare_base(Path(explicit), private=False)
     reasons = []
     for candidate in _default_bases():
         try:
-            return _prepare_base(candidate.with_name(f"{candidate.name}-{of}") if of else candidate, private=True)
+            return _prepare_base(
+                candidate.with_name(f"{candidate.name}-{purpose}") if purpose else candidate, private=True
+            )
         except EnvironmentFailed as error:
             reasons.append(str(error))
     raise EnvironmentFailed(
@@ -141,7 +143,7 @@ def _is_owned_by_user(base: Path, *, private: bool) -> bool:
     return stat.S_ISDIR(status.st_mode) and status.st_uid == os.getuid() and not (private and status.st_mode & 0o077)
 
 
-def make(base: Path) -> RunDir:
+def create_run_dir(base: Path) -> RunDir:
     """Create and lock a new run directory, with its subdirectories."""
     path = base / f"{time.strftime('%H%M%S')}-{secrets.token_hex(2)}"
     try:
@@ -155,7 +157,7 @@ def make(base: Path) -> RunDir:
         os.write(lock, f"{os.getpid()}\n".encode())
         temporary.rename(path / PID_NAME)
     except FileExistsError:  # another lab chose the same name in the same second
-        return make(base)
+        return create_run_dir(base)
     except OSError as error:
         shutil.rmtree(path, ignore_errors=True)
         raise EnvironmentFailed(f"cannot create a run directory in {base}: {error.strerror}") from error

@@ -68,7 +68,7 @@ class Refused(msgspec.Struct, frozen=True, array_like=True, tag="refused"):
     """The child could not be created, for example because of a process limit."""
 
     name: str
-    why: str
+    reason: str
 
 
 class Stopped(msgspec.Struct, frozen=True, array_like=True, tag="stopped"):

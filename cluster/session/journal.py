@@ -49,13 +49,13 @@ class Journal:
         if len(self._unwritten_events) >= _FRAME_EVENTS_MAX:
             self.flush()
 
-    def history(self, line: HistoryLine) -> None:
+    def write_history(self, line: HistoryLine) -> None:
         """Buffer a line of client history, for `faultline check`."""
         self._unwritten_lines.append(line)
         if len(self._unwritten_lines) >= _FRAME_EVENTS_MAX:
             self.flush()
 
-    def turns(self, frame: bytes) -> None:
+    def write_trace_frame(self, frame: bytes) -> None:
         """Buffer a frame of trace reports, as received from a node."""
         self._turns.append(wrap_in_history_frame(frame))
 

@@ -138,7 +138,7 @@ class LiveSession:
     @property
     def name(self) -> str:
         assert self._connection.welcome is not None, "a session begins with its welcome"
-        return self._connection.welcome.seat
+        return self._connection.welcome.client_name
 
     @property
     def supervisor_pid(self) -> int | None:
@@ -241,7 +241,7 @@ class LiveSession:
             status = self._process.wait(_EXIT_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             return ""
-        return f" ({describe_exit(status, read_log_tail(self.run_dir / 'log' / 'supervisor.log')).how})"
+        return f" ({describe_exit(status, read_log_tail(self.run_dir / 'log' / 'supervisor.log')).description})"
 
     async def _end_process(self, process: subprocess.Popen[bytes], *, leave_running: bool, is_responsive: bool) -> None:
         """Wait for the supervisor to exit, and kill it on timeout.

@@ -42,7 +42,7 @@ class Playback:
 
     def __init__(self, recording: Recording) -> None:
         self.recording = recording
-        self.note = recording.note
+        self.note = recording.damage_warning
         self.speed = 1.0
         self.playing = False
         self._next_event = 1  # the first event opens the lab: nothing can be shown before it
@@ -150,7 +150,7 @@ class Playback:
 
         If there is none, move to the end or the beginning of the recording.
         """
-        begins = [chapter.told for chapter in self.recording.outline.chapters]
+        begins = [chapter.event_count for chapter in self.recording.outline.chapters]
         later = [position for position in begins if position > self._next_event]
         earlier = [position for position in begins if position < self._next_event]
         view = self._move_to_event(

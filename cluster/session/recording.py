@@ -2,7 +2,7 @@
 
 Invariants:
 - A truncated file is read up to its last complete frame. A frame that is damaged or has implausible events is skipped,
-  and reading continues after it. `Recording.note` reports what is missing.
+  and reading continues after it. `Recording.damage_warning` reports what is missing.
 - Memory is bounded: events stay in the file.
 """
 
@@ -118,10 +118,10 @@ class Recording:
             raise
         except OSError as error:
             raise UsageError(f"cannot read {path}: {error.strerror}") from error
-        self.note = ""  # a one-line warning if part of the file was skipped
+        self.damage_warning = ""  # a one-line warning if part of the file was skipped
         self.frames: list[Frame] = []
         self.damaged = 0  # the number of skipped frames
-        self.holes = 0  # how many of those may have contained client history
+        self.history_gaps = 0  # how many of those may have contained client history
         self._histories: list[int] = []  # the offsets of client history frames
         self._turns: list[int] = []  # the offsets of trace report frames
         self._chapter_events: list[int] = []
@@ -142,7 +142,7 @@ class Recording:
             index = _Index(start, index.excluded_offsets | implausible)
         self.frames = index.frames
         self.damaged = index.damaged
-        self.holes = index.holes
+        self.history_gaps = index.holes
         self._histories = index.histories
         self._chapter_events = index.chapter_events
         self._turns = index.turns
@@ -154,9 +154,9 @@ class Recording:
         )
         if index.newer or damage_note or index.stop_reason:
             problems = "; ".join(filter(None, (unknown_types_text(index.newer), damage_note, index.stop_reason)))
-            self.note = f"{self.path}: {problems} ({events} events readable)"
+            self.damage_warning = f"{self.path}: {problems} ({events} events readable)"
         if not self.frames:
-            raise UsageError(self.note or f"{self.path} contains no events")
+            raise UsageError(self.damage_warning or f"{self.path} contains no events")
         if not isinstance(self.event(0), LabOpened):
             details = f" ({damage_note})" if damage_note else ""
             raise UsageError(f"{self.path} cannot be replayed: the lab's start event is missing{details}")

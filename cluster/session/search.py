@@ -34,7 +34,7 @@ class Search:
         """Search for up to `for_s` seconds, and return all matches so far."""
         until_s = time.monotonic() + for_s
         at_us = list(self.hits.at_us)
-        lines = self.hits.lines
+        lines = self.hits.count
         while self._next_event < self._recording.count and time.monotonic() < until_s:
             last = min(self._next_event + _EVENTS_PER_DEADLINE_CHECK, self._recording.count)
             for event in self._recording.events(self._next_event, last):
@@ -47,5 +47,5 @@ class Search:
                 if not at_us or position_us - at_us[-1] > self._min_distance_us:
                     at_us.append(position_us)
             self._next_event = last
-        self.hits = SearchMatches(tuple(at_us), lines, whole=self._next_event == self._recording.count)
+        self.hits = SearchMatches(tuple(at_us), lines, is_complete=self._next_event == self._recording.count)
         return self.hits

@@ -72,4 +72,4 @@ def _is_still_violated(setup: Setup, invariant: str, after: int) -> bool:
     simulation.world.tuner.fix_bugs()
     while not simulation.over:
         simulation.advance(STEPS_MAX)
-    return simulation.violation is not None and simulation.violation.light == invariant
+    return simulation.violation is not None and simulation.violation.check_name == invariant

@@ -108,7 +108,7 @@ def _end_of_run_text(run: Branch) -> str:
     )
     commit = max(int(trace.value(node, "commit", last) or 0) for node in run.setup.members)
     counters = outcome.exercised
-    verdict = "all invariants hold" if violation is None else violation_text(violation.light, violation.evidence)
+    verdict = "all invariants hold" if violation is None else violation_text(violation.check_name, violation.evidence)
     unknown = f"{counters.unknown} operation{'s' * (counters.unknown != 1)}"
     operations = f"{counters.acked} writes acknowledged, {unknown} with unknown outcome"
     return f"{leadership}, committed up to {commit}; {operations}; {verdict}"

@@ -68,7 +68,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         violation = outcome.violation
         if violation is None:
             raise NotReached(f"nothing to blame: no invariant is violated in {self.run.steps_available:,} steps")
-        blame = find_culprit_step(self.run.setup, violation.light, self.run.violation_step)
+        blame = find_culprit_step(self.run.setup, violation.check_name, self.run.violation_step)
         self.step = blame.step
         several = len(self.run.setup.mistakes) > 1
         bug_names = " and ".join(self.run.setup.mistakes)

@@ -72,7 +72,7 @@ def build_repro(outcome: Outcome) -> Repro:
     return Repro(
         format=f"faultline repro {VERSION}",
         simulator_revision=SIMULATOR_REVISION,
-        monitor=violation.light,
+        monitor=violation.check_name,
         evidence=violation.evidence,
         witness=violation.witness,
         at_step=outcome.at_step,
@@ -164,5 +164,5 @@ def is_same_run(repro: Repro, outcome: Outcome | None) -> bool:
     """Return whether `outcome` is the stored run, input for input, with the same violation at the same step."""
     if outcome is None:
         return False
-    monitor = "" if outcome.violation is None else outcome.violation.light
+    monitor = "" if outcome.violation is None else outcome.violation.check_name
     return (monitor, outcome.at_step, outcome.trace_hash) == (repro.monitor, repro.at_step, repro.trace_hash)

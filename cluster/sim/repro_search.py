@@ -27,7 +27,7 @@ def search_for_violation(repro: Repro, seeds: range) -> SearchResult:
     runs = 0
     for runs, setup in enumerate(_candidate_setups(repro.setup, seeds), 1):
         outcome = run(setup)
-        if outcome.violation is not None and outcome.violation.light == repro.monitor:
+        if outcome.violation is not None and outcome.violation.check_name == repro.monitor:
             return SearchResult(runs, outcome)
     return SearchResult(runs, None)
 

@@ -30,7 +30,7 @@ class _Revision1Check(ExpectationCheck):
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
         """Measure a gap in the writes by the newest event, and only while the gap lasts."""
         expect = self.expect
-        if expect.what != "writes" or expect.absent != bool(expect.within_us):
+        if expect.condition != "writes" or expect.is_negated != bool(expect.within_us):
             return super().evaluate(view, now_us)
         if view.now_us - (self.last_write_us or self.began_us) < WRITES_STOPPED_US:
             return None
@@ -44,7 +44,7 @@ class _Revision1Check(ExpectationCheck):
 class Revision1ScriptRun(ScriptRun):
     def __init__(self, world: World, script: Sequence[str]) -> None:
         super().__init__(world, script)
-        expected = [line.command.what for line in self._lines if isinstance(line.command, model.Expect)]
+        expected = [line.command.condition for line in self._lines if isinstance(line.command, model.Expect)]
         self.needs_events = bool(expected)
         self.expects_writes = "writes" in expected
         self._length_us = max(
@@ -72,5 +72,5 @@ class Revision1ScriptRun(ScriptRun):
 
 def _duration_us(command: model.Command) -> Micros:
     if isinstance(command, model.Expect):
-        return command.lasts_us
+        return command.window_us
     return command.for_us if isinstance(command, model.Every) else 0

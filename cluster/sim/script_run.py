@@ -55,7 +55,7 @@ _SUPPORTED = (
     | model.Restart
     | model.Wipe
     | model.Transfer
-    | model.GroupCommand
+    | model.MembershipCommand
     | model.Rumour
     | model.Tune
     | model.Put
@@ -145,7 +145,7 @@ class ScriptRun:
         self.has_raised_miss = False
         commands = [executed_command(line.command) for line in self._lines]
         self.expects_writes = any(
-            isinstance(command, model.Expect) and command.what == "writes" for command in commands
+            isinstance(command, model.Expect) and command.condition == "writes" for command in commands
         )
         may_change_voters = "group" in world.setup.faults or bool(world.setup.schedule)
         self.needs_events = may_change_voters or any(
@@ -319,7 +319,7 @@ class ScriptRun:
         if result := check.evaluate(self._view, self._world.now):
             self._close_expectation(check, result, at_once=True)
         else:
-            self._world.later(check.expect.lasts_us, self._expectation_timed_out, check)
+            self._world.later(check.expect.window_us, self._expectation_timed_out, check)
 
     def _expectation_timed_out(self, check: ExpectationCheck) -> None:
         if check in self._expectations:

@@ -24,7 +24,7 @@ class _Search:
     def __init__(self, failing: Outcome, runs_max: int) -> None:
         assert failing.violation is not None, "only a failing run can be shrunk"
         self.best = failing
-        self._monitor = failing.violation.light
+        self._monitor = failing.violation.check_name
         self._runs_left = runs_max
 
     @property
@@ -37,7 +37,11 @@ class _Search:
             return False
         self._runs_left -= 1
         outcome = run(setup)
-        if outcome.violation is None or outcome.violation.light != self._monitor or _size(outcome) > _size(self.best):
+        if (
+            outcome.violation is None
+            or outcome.violation.check_name != self._monitor
+            or _size(outcome) > _size(self.best)
+        ):
             return False
         self.best = outcome
         return True

@@ -83,7 +83,7 @@ class SteppedRun:
         except ViolationFound as found:
             self.violation = found.violation
             violation_event = LightChanged(
-                world.now, found.violation.light, "violated", found.violation.evidence, 1, found.violation.detail
+                world.now, found.violation.check_name, "violated", found.violation.evidence, 1, found.violation.detail
             )
             world.checker.emit(violation_event)
             if world.turn_recorder is not None:

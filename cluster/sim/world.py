@@ -370,7 +370,7 @@ class World:
                 counters.crashes += sum(self.hosts[node].replica is not None for node in targets)
             case model.Pause():
                 counters.pauses += 1
-            case model.Cut() | model.CutShape() | model.Isolate():
+            case model.Partition() | model.ShapedPartition() | model.Isolate():
                 counters.cuts += 1
             case model.Disk():
                 counters.disk_faults += 1

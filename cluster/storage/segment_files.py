@@ -45,8 +45,8 @@ class Segment(msgspec.Struct, frozen=True):
     path: Path
     header: wal.SegmentHeader
     size: int
-    written: int
-    cut_bytes: int
+    valid_bytes: int
+    torn_bytes: int
 
 
 def segment_path(directory: Path, number: int) -> Path:

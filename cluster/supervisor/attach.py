@@ -242,7 +242,7 @@ class AttachedClient:
             if isinstance(message, SubmitCommand):
                 self._server.on_command(self.name, message.request, message.text, self.observer)
             elif isinstance(message, PauseEvents):
-                self.pause_events(message.rests, self._server.view)
+                self.pause_events(message.paused, self._server.view)
             else:
                 self._server.handle_goodbye(self, message.end)
             if loop.time() >= end_s:

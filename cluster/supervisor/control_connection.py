@@ -74,7 +74,7 @@ class ControlConnection(FramedConnection[ControlMessage]):
 
     def write(self, frames: bytes) -> None:
         """Send encoded frames, and disconnect the peer if too much data is buffered for it."""
-        if self._transport is None or self.gone:
+        if self._transport is None or self.is_closed:
             return
         super().write(frames)
         if self._transport.get_write_buffer_size() > _BUFFER_MAX_BYTES:
@@ -94,7 +94,7 @@ class ControlConnection(FramedConnection[ControlMessage]):
 
     def data_received(self, data: bytes) -> None:
         super().data_received(data)
-        if not self.gone and self._frames.waiting_bytes > self._partial_frame_max:
+        if not self.is_closed and self._frames.waiting_bytes > self._partial_frame_max:
             source = "before the Hello handshake" if self._handler is None else "from a client"
             self._reject(f"connection closed: incomplete frame exceeds {self._partial_frame_max} bytes {source}")
 

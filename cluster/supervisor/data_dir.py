@@ -35,14 +35,14 @@ class StoredMembership(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         nodes: Every node that the lab has ever had.
-        founders: The initial voters. Empty if unknown.
-        began_with: The number of nodes at the first start.
+        initial_voters: The initial voters. Empty if unknown.
+        initial_node_count: The number of nodes at the first start.
     """
 
     version: int = VERSION
     nodes: tuple[NodeId, ...]
-    founders: tuple[NodeId, ...] = ()
-    began_with: int = 0
+    initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
+    initial_node_count: int = msgspec.field(default=0, name="began_with")
 
 
 class _Version(msgspec.Struct):
@@ -56,8 +56,8 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
     if membership is None:
         return msgspec.structs.replace(spec, nodes=spec.nodes or DEFAULT_NODES)
     count = len(membership.nodes)
-    initial_voters = len(membership.founders)
-    if spec.nodes not in (0, count, membership.began_with) or (
+    initial_voters = len(membership.initial_voters)
+    if spec.nodes not in (0, count, membership.initial_node_count) or (
         initial_voters and spec.voters not in (0, initial_voters)
     ):
         voters = f" (initial voters: {initial_voters})" if initial_voters else ""
@@ -67,7 +67,11 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
             f"use {options}, or omit -n and --voters"
         )
     return msgspec.structs.replace(
-        spec, nodes=count, voters=initial_voters or spec.voters, members=membership.nodes, founders=membership.founders
+        spec,
+        nodes=count,
+        voters=initial_voters or spec.voters,
+        members=membership.nodes,
+        founders=membership.initial_voters,
     )
 
 
@@ -83,7 +87,7 @@ def read_membership(directory: Path) -> StoredMembership | None:
         nodes = tuple(
             sorted_by_number(entry.name for entry in directory.glob("n*") if is_node_id(entry.name) and entry.is_dir())
         )
-        return StoredMembership(nodes=nodes, founders=infer_initial_voters(directory, nodes)) if nodes else None
+        return StoredMembership(nodes=nodes, initial_voters=infer_initial_voters(directory, nodes)) if nodes else None
     except RejectedFile:
         raise
     except OSError as error:
@@ -98,7 +102,7 @@ def read_membership(directory: Path) -> StoredMembership | None:
     valid_nodes = len({*membership.nodes}) == len(membership.nodes) <= NODES_MAX and all(
         map(is_node_id, membership.nodes)
     )
-    if not (valid_nodes and membership.founders and {*membership.founders} <= {*membership.nodes}):
+    if not (valid_nodes and membership.initial_voters and {*membership.initial_voters} <= {*membership.nodes}):
         raise EnvironmentFailed(f"{path} is damaged (invalid membership): {_REPAIR_HINT}")
     return membership
 
@@ -106,8 +110,8 @@ def read_membership(directory: Path) -> StoredMembership | None:
 def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
     """Write `group.json` with the given nodes. Raise `EnvironmentFailed` if it cannot be written."""
     stored = read_membership(directory)
-    began_with = stored.began_with if stored is not None and stored.began_with else spec.nodes
-    membership = StoredMembership(nodes=nodes, founders=voters_of(spec), began_with=began_with)
+    began_with = stored.initial_node_count if stored is not None and stored.initial_node_count else spec.nodes
+    membership = StoredMembership(nodes=nodes, initial_voters=voters_of(spec), initial_node_count=began_with)
     if membership == stored:
         return
     path = directory / _FILE

@@ -17,9 +17,9 @@ from cluster.telemetry.control import BreakpointReached, ResumeNodes, SetBreakpo
 def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: SetBreakpoints | ResumeNodes) -> None:
     """Set breakpoints or continue, as an attached debugger requests."""
     if isinstance(request, SetBreakpoints):
-        nodes.set_breakpoints(request.at)
+        nodes.set_breakpoints(request.patterns)
     else:
-        time.resume_dropping(request.lose)
+        time.resume_dropping(request.drop_at)
 
 
 class DebugRelay:

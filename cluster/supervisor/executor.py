@@ -223,7 +223,7 @@ class CommandExecutor:
         return "lab resumed"
 
     def _run_to(self, command: model.RunTo, issuer: str) -> str:
-        self._lab.time.resume(freeze_at=command.moment)
+        self._lab.time.resume(freeze_at=command.event)
         return "the lab will freeze when the next leader is elected"
 
     def _keep(self, _keep: model.Keep, issuer: str) -> str:
@@ -345,9 +345,9 @@ class CommandExecutor:
         self._lab.workload.set_rate(rate)
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
-    def _set(self, command: model.SetToggle, issuer: str) -> str:
-        self._lab.tuner.set(command.toggle, command.value)
-        return f"{command.toggle} set to {command.value}; applies to each node when it next starts"
+    def _set(self, command: model.SetSetting, issuer: str) -> str:
+        self._lab.tuner.set(command.setting, command.value)
+        return f"{command.setting} set to {command.value}; applies to each node when it next starts"
 
     def _tune(self, command: model.Tune, issuer: str) -> str:
         return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
@@ -376,6 +376,6 @@ _HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], CommandAnswer]] = {
     model.Put: CommandExecutor._put,
     model.Get: CommandExecutor._get,
     model.Workload: CommandExecutor._workload,
-    model.SetToggle: CommandExecutor._set,
+    model.SetSetting: CommandExecutor._set,
     model.Tune: CommandExecutor._tune,
 }

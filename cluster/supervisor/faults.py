@@ -58,7 +58,7 @@ class FaultInjector:
                 id=lease.id,
                 kind=lease.kind,
                 text=lease.text,
-                asked=lease.asked,
+                asked=lease.requested_text,
                 targets=lease.targets,
                 until_us=lease.until_us,
                 by=lease.by,

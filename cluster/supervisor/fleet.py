@@ -184,8 +184,8 @@ class Fleet:
             case Exited(status=status):
                 # A node prefixes its log lines with its name, which the event already carries.
                 self._process_ended(member, self._children.describe_exit(status, member.log, f"{member.name}: "))
-            case Refused(why=why):
-                self._process_ended(member, Exit(f"not started: {why}", "", None, (), by_itself=True))
+            case Refused(reason=why):
+                self._process_ended(member, Exit(f"not started: {why}", "", None, (), crashed=True))
 
     def _process_continued(self, member: ManagedProcess) -> None:
         self._report_state(
@@ -202,7 +202,7 @@ class Fleet:
         for member in list(self._by_process.values()):
             member.should_run = False
             member.why = ZYGOTE_GONE
-            self._process_ended(member, Exit(member.why, "", None, (), by_itself=False))
+            self._process_ended(member, Exit(member.why, "", None, (), crashed=False))
 
     def ready(self, event: NodeReady) -> None:
         """Mark a node as up. A node counts as up only after it has reported that it is serving."""
@@ -216,9 +216,9 @@ class Fleet:
         del self._by_process[member.process]
         expected = member.killed or not member.should_run
         if member.killed:
-            why = f"{exit.signal or exit.how} ({member.why})"
+            why = f"{exit.signal or exit.description} ({member.why})"
         else:
-            why = exit.how if member.should_run else member.why
+            why = exit.description if member.should_run else member.why
         member.process = ""
         member.stopped = False
         self._report_state(member, "down", why)
@@ -237,9 +237,11 @@ class Fleet:
     def _report_unexpected_exit(self, member: ManagedProcess, pid: int, exit: Exit) -> None:
         member.should_run = False  # no automatic restart
         if not member.is_node:
-            self._event_hub.emit(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
+            self._event_hub.emit(
+                NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.description}")
+            )
         event = UnexpectedExit(
-            now_us(), member.name, pid, exit.how, exit.signal, exit.code, exit.last_words, exit.by_itself
+            now_us(), member.name, pid, exit.description, exit.signal, exit.code, exit.log_tail, exit.crashed
         )
         self._event_hub.emit(event)
 

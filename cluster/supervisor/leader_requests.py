@@ -59,8 +59,8 @@ class LeaderRequests:
         response = await self._nodes.request(leader, *request.order, _RESPONSE_TIMEOUT_US / SECOND)
         if response is None:
             return
-        if response.refused:
-            request.record_refused(response.refused, temporary=response.passing)
+        if response.rejection:
+            request.record_refused(response.rejection, temporary=response.is_temporary)
         else:
             request.record_accepted()
 

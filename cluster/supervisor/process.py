@@ -72,7 +72,7 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
             spec = with_seed(spec)
             base = rundir.base_dir(spec.run_base)
             rundir.remove_stale(base)
-            run_dir = rundir.make(base)
+            run_dir = rundir.create_run_dir(base)
             stack.callback(run_dir.close)
             location = _prepare_location(spec, run_dir, stack)
             zygote_log = run_dir.path / "log" / "zygote.log"
@@ -173,11 +173,11 @@ class _OutputFiles:
     def line(self, line: HistoryLine) -> None:
         self.history.write(line)
         if self.journal is not None:
-            self.journal.history(line)
+            self.journal.write_history(line)
 
     def turns(self, frame: bytes) -> None:
         if self.journal is not None:
-            self.journal.turns(frame)
+            self.journal.write_trace_frame(frame)
 
     def flush(self) -> None:
         if self.journal is not None:

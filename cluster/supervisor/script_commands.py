@@ -105,7 +105,7 @@ class _OpenExpectation:
             self._result = self._result or self.check.conclude(self._event_hub.view)
 
     async def wait(self) -> CommandResult:
-        await (self._wait_for_writes() if self.check.expect.what == "writes" else self._wait_for_state())
+        await (self._wait_for_writes() if self.check.expect.condition == "writes" else self._wait_for_state())
         return self._result or self.check.conclude(self._event_hub.view)
 
     def _is_decided(self, view: ClusterView, at_us: Micros) -> bool:

@@ -42,7 +42,7 @@ async def end_lab(
     if not lab.fleet.none_stopped:
         problems.append("a process was still paused")
     if why == ZYGOTE_GONE:
-        problems.append(result.zygote.how)
+        problems.append(result.zygote.description)
     elif result.zygote.code != 0:  # a zygote that was killed could not report what happened to its children
         problems.append("the zygote did not exit cleanly")
     if not collector.close():

@@ -242,7 +242,7 @@ def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
     try:
         for at, failure in enumerate(totals.failures):
             assert failure.outcome.violation is not None
-            check = failure.outcome.violation.light
+            check = failure.outcome.violation.check_name
             failures_by_check[check] = failures_by_check.get(check, 0) + 1
             if failures_by_check[check] <= SHRUNK_PER_MONITOR:
                 totals.failures[at] = Failure(failure.outcome, shrink(failure.outcome, runs_max))
@@ -289,7 +289,7 @@ def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
     later = found.later_violation
     return {
         "seed": found.setup.seed,
-        "monitor": found.violation.light,
+        "monitor": found.violation.check_name,
         "evidence": found.violation.evidence,
         "at_step": found.at_step,
         "faults": len(found.schedule),
@@ -298,7 +298,7 @@ def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
         "script": len(smallest.setup.script),
         "repro_steps": smallest.at_step,
         "conditions": _conditions(found.setup),
-        "later_violation": later and {"monitor": later.light, "evidence": later.evidence},
+        "later_violation": later and {"monitor": later.check_name, "evidence": later.evidence},
     }
 
 

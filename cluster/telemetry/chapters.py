@@ -62,19 +62,19 @@ class Chapter(msgspec.Struct, frozen=True):
 
     Attributes:
         at_us: The start time, relative to the start of the lab.
-        told: The number of events replayed at the start of the chapter.
-        said: Descriptions of its events, in order.
-        harm: Whether it starts with a violation.
+        event_count: The number of events replayed at the start of the chapter.
+        descriptions: Descriptions of its events, in order.
+        is_violation: Whether it starts with a violation.
     """
 
     at_us: Micros
-    told: int
-    said: tuple[str, ...]
-    harm: bool = False
+    event_count: int = msgspec.field(name="told")
+    descriptions: tuple[str, ...] = msgspec.field(name="said")
+    is_violation: bool = msgspec.field(default=False, name="harm")
 
     @property
     def text(self) -> str:
-        return "; ".join(self.said)
+        return "; ".join(self.descriptions)
 
 
 class LeaderSpan(msgspec.Struct, frozen=True):
@@ -88,17 +88,17 @@ class Outline(msgspec.Struct, frozen=True, eq=False):
     """The chapters and leader spans of a recording. Compared by identity, so that it is a cheap cache key.
 
     Attributes:
-        led: The periods with and without a leader, in order.
-        calm: Whether nothing happened between startup and shutdown.
+        leader_spans: The periods with and without a leader, in order.
+        is_uneventful: Whether nothing happened between startup and shutdown.
     """
 
     chapters: tuple[Chapter, ...] = ()
-    led: tuple[LeaderSpan, ...] = ()
-    calm: bool = False
+    leader_spans: tuple[LeaderSpan, ...] = ()
+    is_uneventful: bool = False
 
     def chapter_at(self, event_count: int) -> int:
         """Return the 1-based chapter number after `event_count` events, or 0 before the first chapter."""
-        return bisect_right(self.chapters, event_count, key=lambda chapter: chapter.told)
+        return bisect_right(self.chapters, event_count, key=lambda chapter: chapter.event_count)
 
 
 class SearchMatches(msgspec.Struct, frozen=True):
@@ -106,13 +106,13 @@ class SearchMatches(msgspec.Struct, frozen=True):
 
     Attributes:
         at_us: The times of the matches, relative to the start of the lab.
-        lines: The number of matches.
-        whole: Whether the search is complete.
+        count: The number of matches.
+        is_complete: Whether the search is complete.
     """
 
     at_us: tuple[Micros, ...] = ()
-    lines: int = 0
-    whole: bool = False
+    count: int = 0
+    is_complete: bool = False
 
 
 class Position(msgspec.Struct, frozen=True):
@@ -206,13 +206,17 @@ class _OutlineBuilder:
             self._note_lost_leader(self._view.latest_event_us + QUIET_US)
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
         led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._leader_spans)
-        return Outline(tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, calm=self._is_uneventful)
+        return Outline(
+            tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, is_uneventful=self._is_uneventful
+        )
 
     def _add(self, number: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
         """Add a description to the current chapter, or start a new chapter with it."""
         by_operator = isinstance(event, _OPERATOR_EVENTS)
         is_violation = isinstance(event, e.LightChanged) and event.state == "violated"
-        is_first_election = isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.reigns) == 1
+        is_first_election = (
+            isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.leader_terms) == 1
+        )
         if not (is_first_election or isinstance(event, e.LabOpened | e.LabClosed)):
             self._is_uneventful = False
         quiet_us = OPERATOR_QUIET_US if by_operator else QUIET_US
@@ -237,7 +241,7 @@ class _OutlineBuilder:
 
     def _follow_leaders(self, number: int, at_us: Micros) -> None:
         """Start a new leader span if the leader changed or was lost."""
-        leader_terms = self._view.reigns
+        leader_terms = self._view.leader_terms
         term = leader_terms[-1].term if leader_terms and not leader_terms[-1].ended_us else 0
         if self._view.closed:
             if self._lost_leader is not None and len(self._leader_spans) > 1:
@@ -268,7 +272,7 @@ class _OutlineBuilder:
 
     def _delay_text(self, at_us: Micros) -> str:
         """Describe how long there was no leader, or else the time since the operator action."""
-        if len(self._view.reigns) < 2 or not self._open_chapters:
+        if len(self._view.leader_terms) < 2 or not self._open_chapters:
             return ""
         leaderless = bool(self._leader_spans) and not self._leader_spans[-1].term
         since_us = self._leader_spans[-1].at_us if leaderless else self._open_chapters[-1].cause_us
@@ -279,10 +283,10 @@ class _OutlineBuilder:
 
     def _two_leaders_text(self, before: ClusterView) -> str:
         """Describe a deposed leader that steps down late, in the chapter in which its successor was elected."""
-        if len(self._view.reigns) < 2:
+        if len(self._view.leader_terms) < 2:
             return ""
-        old, new = self._view.reigns[-2:]
-        noticed = old.resigned_us > new.began_us and before.reigns[-2:] != self._view.reigns[-2:]
+        old, new = self._view.leader_terms[-2:]
+        noticed = old.resigned_us > new.began_us and before.leader_terms[-2:] != self._view.leader_terms[-2:]
         if not noticed or old.node == new.node or new.began_us < self._open_chapters[-1].at_us:
             return ""
         if was_paused(self._view, old.node, new.began_us):
@@ -346,7 +350,7 @@ def _restart_text(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
 
 
 def _check_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -> str:
-    previous = before.lights.get(event.light)
+    previous = before.checks.get(event.light)
     same = previous.state == event.state if previous is not None else event.state == "ok"
     if same:
         return ""

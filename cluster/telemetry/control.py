@@ -154,22 +154,22 @@ class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
 
 
 class SetBreakpoints(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
-    """Replaces the breakpoints. The whole lab freezes when any node hits one; an empty `at` clears them.
+    """Replaces the breakpoints. The whole lab freezes when any node hits one; an empty `patterns` clears them.
 
     The newest `version` wins. Attached clients send this message too, without a version.
     """
 
-    at: tuple[str, ...]
+    patterns: tuple[str, ...]
     version: int = 0
 
 
 class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
-    """Resumes the nodes stopped at a breakpoint. Those in `lose` drop the message that they were about to handle.
+    """Resumes the nodes stopped at a breakpoint. Those in `drop_at` drop the message that they were about to handle.
 
     Attached clients send this message too.
     """
 
-    lose: tuple[NodeId, ...] = ()
+    drop_at: tuple[NodeId, ...] = ()
 
 
 class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
@@ -220,11 +220,11 @@ class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caugh
 
 
 class OrderResult(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
-    """The response to a `NodeOrder`. `refused` is the rejection reason or ""; `passing` marks it as temporary."""
+    """The response to a `NodeOrder`. `rejection` is the reason for rejecting it, or "" if it was accepted."""
 
     request: int
-    refused: str
-    passing: bool
+    rejection: str
+    is_temporary: bool
 
 
 # ---- supervisor <-> workload client -------------------------------------------------------------------------------
@@ -327,7 +327,7 @@ class SubmitCommand(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
 class Welcome(msgspec.Struct, frozen=True, array_like=True, tag="welcome"):
     """The first message to an attached client: its name and the current view."""
 
-    seat: str
+    client_name: str
     view: ClusterView
 
 
@@ -338,9 +338,9 @@ class EventBatch(msgspec.Struct, frozen=True, array_like=True, tag="heard"):
 
 
 class PauseEvents(msgspec.Struct, frozen=True, array_like=True, tag="rest"):
-    """Pauses (`rests`) or resumes event delivery while staying attached. Resuming sends a new `Welcome`."""
+    """Pauses (`paused`) or resumes event delivery while staying attached. Resuming sends a new `Welcome`."""
 
-    rests: bool
+    paused: bool
 
 
 class SubscribeTrace(msgspec.Struct, frozen=True, array_like=True, tag="listen"):

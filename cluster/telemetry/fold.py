@@ -57,7 +57,11 @@ PAST_FAULTS_MAX = 100
 def fold(view: ClusterView, event: e.Event) -> ClusterView:
     """Return the view after `event`."""
     if event.at_us > view.now_us:
-        view = replace(view, stood_us=event.at_us - view.now_us) if view.frozen else replace(view, now_us=event.at_us)
+        view = (
+            replace(view, freeze_duration_us=event.at_us - view.now_us)
+            if view.frozen
+            else replace(view, now_us=event.at_us)
+        )
     return RULES[type(event)](view, event)
 
 
@@ -179,7 +183,8 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     if before is not None and before.epoch == event.epoch and event.at_us > before.at_us:
         changes["cpu_percent"] = 100.0 * (event.cpu_us - before.cpu_us) / (event.at_us - before.at_us)
     return with_new_sample(
-        replace(_replace_node(view, event.node, **changes), waiting=view.waiting.after(event)), event.at_us
+        replace(_replace_node(view, event.node, **changes), commit_progress=view.commit_progress.after(event)),
+        event.at_us,
     )
 
 
@@ -203,7 +208,7 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
     )
     if after is view:
         return view
-    led_term = next(leader_term.term for leader_term in reversed(after.reigns) if leader_term.node == event.node)
+    led_term = next(leader_term.term for leader_term in reversed(after.leader_terms) if leader_term.node == event.node)
     return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led_term}: {event.why}")
 
 
@@ -426,8 +431,8 @@ def _ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
 
 
 def _check_changed(view: ClusterView, event: e.LightChanged) -> ClusterView:
-    before = view.lights.get(event.light)
-    view = replace(view, lights=keep_newest({**view.lights, event.light: event}, CHECKS_MAX))
+    before = view.checks.get(event.light)
+    view = replace(view, checks=keep_newest({**view.checks, event.light: event}, CHECKS_MAX))
     if (before is not None and before.state == event.state) or (before is None and event.state == "ok"):
         return view
     evidence = describe_check(event)
@@ -449,7 +454,9 @@ def _freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     after = apply_freeze_change(view, event)
     if after.frozen or not view.frozen:
         return after
-    return _add_log_line(after, event.at_us, "", "STANDS", f"lab was frozen for {format_duration(view.stood_us)}")
+    return _add_log_line(
+        after, event.at_us, "", "STANDS", f"lab was frozen for {format_duration(view.freeze_duration_us)}"
+    )
 
 
 def _heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:

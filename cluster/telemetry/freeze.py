@@ -47,7 +47,9 @@ def _paused_by_fault(view: ClusterView, node: NodeId) -> bool:
 
 def apply_freeze_change(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     """Return the view after the lab froze, resumed, or got a freeze condition."""
-    view = with_clock_pace(replace(view, until=event.until), event.at_us, 0.0 if event.frozen else view.plan.pace)
+    view = with_clock_pace(
+        replace(view, freeze_condition=event.until), event.at_us, 0.0 if event.frozen else view.plan.pace
+    )
     return replace(view, frozen=event.frozen) if event.frozen or not view.frozen else _resume_view(view, event.at_us)
 
 
@@ -63,11 +65,17 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
     series = view.series
     if series:
         series = (*series[:-1], replace(series[-1], at_us=series[-1].at_us + frozen_us))
-    waiting = view.waiting
+    waiting = view.commit_progress
     if waiting.since_us:
         waiting = replace(waiting, since_us=waiting.since_us + frozen_us)
     return replace(
-        view, frozen=False, now_us=view.now_us + frozen_us, stood_us=0, nodes=nodes, series=series, waiting=waiting
+        view,
+        frozen=False,
+        now_us=view.now_us + frozen_us,
+        freeze_duration_us=0,
+        nodes=nodes,
+        series=series,
+        commit_progress=waiting,
     )
 
 

@@ -1,4 +1,4 @@
-"""Maintains the history of leader terms (`ClusterView.reigns`) from the role changes that nodes report.
+"""Maintains the history of leader terms (`ClusterView.leader_terms`) from the role changes that nodes report.
 
 A term has *ended* once a successor is elected or the leader steps down or exits. The leader has *resigned* only in the
 last two cases, so a partitioned leader resigns after its term has ended.
@@ -18,18 +18,20 @@ from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 def end_leader_terms(view: ClusterView, at_us: Micros, should_end: Callable[[LeaderTerm], bool]) -> ClusterView:
     """End, at `at_us`, every open leader term for which `should_end` is true."""
     leader_terms = tuple(
-        replace(term, ended_us=at_us) if not term.ended_us and should_end(term) else term for term in view.reigns
+        replace(term, ended_us=at_us) if not term.ended_us and should_end(term) else term for term in view.leader_terms
     )
-    return view if leader_terms == view.reigns else replace(view, reigns=leader_terms)
+    return view if leader_terms == view.leader_terms else replace(view, leader_terms=leader_terms)
 
 
 def resign(view: ClusterView, node: NodeId, at_us: Micros, why: str) -> ClusterView:
     """Record that the node stepped down. Return the same view if it already had, or never led."""
-    index = next((index for index in range(len(view.reigns) - 1, -1, -1) if view.reigns[index].node == node), -1)
-    if index < 0 or view.reigns[index].resigned_us or view.reigns[index].began_us > at_us:
+    index = next(
+        (index for index in range(len(view.leader_terms) - 1, -1, -1) if view.leader_terms[index].node == node), -1
+    )
+    if index < 0 or view.leader_terms[index].resigned_us or view.leader_terms[index].began_us > at_us:
         return view
-    resigned = replace(view.reigns[index], resigned_us=at_us, why=why)
-    return replace(view, reigns=(*view.reigns[:index], resigned, *view.reigns[index + 1 :]))
+    resigned = replace(view.leader_terms[index], resigned_us=at_us, why=why)
+    return replace(view, leader_terms=(*view.leader_terms[:index], resigned, *view.leader_terms[index + 1 :]))
 
 
 def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:
@@ -51,13 +53,15 @@ def begin_leader_term(view: ClusterView, event: RoleTaken) -> ClusterView:
     at_us = event.at_us
     before = [
         replace(leader_term, ended_us=at_us) if not 0 < leader_term.ended_us <= at_us else leader_term
-        for leader_term in view.reigns
+        for leader_term in view.leader_terms
         if leader_term.began_us <= at_us
     ]
-    after = [leader_term for leader_term in view.reigns if leader_term.began_us > at_us]
+    after = [leader_term for leader_term in view.leader_terms if leader_term.began_us > at_us]
     leader_term = LeaderTerm(
         node=event.node, term=event.term, began_us=at_us, ended_us=after[0].began_us if after else 0
     )
     return replace(
-        view, reigns=(*before, leader_term, *after)[-LEADER_TERMS_MAX:], leader_terms_total=view.leader_terms_total + 1
+        view,
+        leader_terms=(*before, leader_term, *after)[-LEADER_TERMS_MAX:],
+        leader_terms_total=view.leader_terms_total + 1,
     )

@@ -11,12 +11,12 @@ from cluster.telemetry.view import CLIENTS_MAX, ClusterView
 def apply_client_change(view: ClusterView, event: e.SeatChanged) -> ClusterView:
     """Return the view after a client attached or detached."""
     clients, operators = (
-        tuple(client for client in names if client != event.seat) for names in (view.seats, view.operators)
+        tuple(client for client in names if client != event.seat) for names in (view.clients, view.operators)
     )
     if event.joined:
         clients = (*clients, event.seat)[-CLIENTS_MAX:]
         operators = operators if event.observer else (*operators, event.seat)[-CLIENTS_MAX:]
-    return replace(view, seats=clients, operators=operators)
+    return replace(view, clients=clients, operators=operators)
 
 
 def stops_on_detach(view: ClusterView, client: str) -> bool:

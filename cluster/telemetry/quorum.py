@@ -30,16 +30,16 @@ class QuorumStatus(msgspec.Struct, frozen=True):
     """The write availability of one side.
 
     Attributes:
-        word: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
+        status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
         count: The voters that can acknowledge a write (`QUORUM`, `NO_WRITES`), can vote (`NO_LEADER`) or are
             connected (`NO_QUORUM`).
-        why: A short reason for `NO_WRITES`; otherwise "".
+        reason: A short reason for `NO_WRITES`; otherwise "".
     """
 
-    word: str
+    status: str
     count: int
     leader: NodeId = ""
-    why: str = ""
+    reason: str = ""
 
 
 @memoize_last
@@ -71,7 +71,7 @@ def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset
             leader.node,
             f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, reachable)}",
         )
-    since_us = view.waiting.since_us
+    since_us = view.commit_progress.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
     if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
         return QuorumStatus(NO_WRITES, len(writable), leader.node, f"nothing committed for {waited_us // SECOND} s")

@@ -73,27 +73,27 @@ class Reporter:
         self._acked_lost_max = 0
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
-        self.unwritten: list[str] = []  # why the recording or the history file ended before the lab
+        self.write_errors: list[str] = []  # why the recording or the history file ended before the lab
         self._load_initial_view(initial)
 
     def _load_initial_view(self, initial: ClusterView) -> None:
         """Record what happened before this client attached: nodes may be up and a leader elected."""
         self._initial_nodes = initial.lab.nodes if initial.lab else ()
         self._ready |= {name: node.since_us for name, node in initial.nodes.items() if node.process == "up"}
-        self._leaders += [e.RoleTaken(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.reigns]
+        self._leaders += [e.RoleTaken(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.leader_terms]
         for active in initial.faults.values():
             self._record_fault(active.fault)
         for period in initial.tunings:
             self._tunings.begin_period(initial, period)
         for exit in initial.exits:
             self._record_exit(exit)
-        for check in initial.lights.values():
+        for check in initial.checks.values():
             self._record_check(check, None)
 
     def feed(self, batch: Iterable[e.Event]) -> None:
         """Record events in arrival order."""
         for event in batch:
-            before = self.view.lights
+            before = self.view.checks
             tunings_before = self.view.tunings
             self.view = fold(self.view, event)
             self._record_event(event)
@@ -149,7 +149,7 @@ class Reporter:
         outcome = event.result.outcome
         at_ms = self._ms_since_opening(event.at_us)
         if not self.script.record_response(event):
-            if event.seat == self.script.seat:
+            if event.seat == self.script.client_name:
                 return  # the `thaw` and `heal` that end every headless run
             other = {
                 "by": event.seat,
@@ -160,7 +160,7 @@ class Reporter:
             }
             self._other_commands.append(other)
         if event.seat == e.RECORDER:
-            self.unwritten.append(event.answer)
+            self.write_errors.append(event.answer)
         if outcome in (CommandOutcome.MET, CommandOutcome.MISSED):
             self._expectations.append({"text": event.text, "at_ms": at_ms, "met": event.ok, "seen": event.answer})
             self._missed += outcome is CommandOutcome.MISSED
@@ -195,7 +195,7 @@ class Reporter:
     @property
     def has_leader(self) -> bool:
         """Whether a node announced leadership and has neither exited nor stepped down since."""
-        return any(not leader_term.ended_us for leader_term in self.view.reigns)
+        return any(not leader_term.ended_us for leader_term in self.view.leader_terms)
 
     @property
     def all_ready(self) -> bool:
@@ -207,7 +207,7 @@ class Reporter:
         """The reason why the checks are inconclusive, or "" if they are complete."""
         if self.view.ops is None or not self.view.ops.ok:
             return "no client operation succeeded"
-        inconclusive = [check for check in self.view.lights.values() if check.state == "unknown"]
+        inconclusive = [check for check in self.view.checks.values() if check.state == "unknown"]
         if inconclusive:
             return f"{display_check(inconclusive[0].light)}: {inconclusive[0].evidence or 'could not be checked'}"
         return "" if self.view.acked is not None else "the acknowledged writes were not verified in time"
@@ -224,7 +224,7 @@ class Reporter:
             "at_ms": self._ms_since_opening(event.at_us),
             "phi": event.phi_tenths / 10,
             "truth": classified.truth,
-            "late_ms": round(classified.late_us / 1000, 1),
+            "late_ms": round(classified.detection_us / 1000, 1),
         }
 
     def document(self) -> dict[str, Any]:
@@ -326,11 +326,11 @@ class Reporter:
         }
 
     def _linearizable(self) -> bool | None:
-        check = self.view.lights.get("linearizable")
+        check = self.view.checks.get("linearizable")
         return None if check is None or check.state == "unknown" else check.state == "ok"
 
     def _invariants(self) -> dict[str, Any]:
-        checks = {name: check for name, check in self.view.lights.items() if name not in _NOT_INVARIANTS}
+        checks = {name: check for name, check in self.view.checks.items() if name not in _NOT_INVARIANTS}
         return {
             "checked": sum(check.checked for check in checks.values()),
             "states": {name: check.state for name, check in sorted(checks.items())},

@@ -37,13 +37,13 @@ def leader_of(view: ClusterView) -> NodeId | None:
     running = {node for node, node_view in view.nodes.items() if node_view.process == "up"}
     claims = [
         (leader_term.term, leader_term.node)
-        for leader_term in view.reigns
+        for leader_term in view.leader_terms
         if not leader_term.ended_us and leader_term.node in running
     ]
     # A node's last state may predate its report of stepping down.
     ended_at = {
         (leader_term.term, leader_term.node): leader_term.ended_us
-        for leader_term in view.reigns
+        for leader_term in view.leader_terms
         if leader_term.ended_us
     }
     for node in sorted(running):

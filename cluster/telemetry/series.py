@@ -41,5 +41,5 @@ def _sample(view: ClusterView, old: Totals, new: Totals, now_us: int, span_s: fl
         phi_max_tenths=max(phi_values, default=0),
         gossip_per_s=max(0, new.gossip - old.gossip) / span_s,
         dropped_per_s=max(0, new.dropped - old.dropped) / span_s,
-        has_leader=any(not leader_term.ended_us for leader_term in view.reigns),
+        has_leader=any(not leader_term.ended_us for leader_term in view.leader_terms),
     )

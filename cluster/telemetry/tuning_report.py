@@ -54,8 +54,8 @@ class TuningReport:
             counts.false_suspicions += 1
         else:
             counts.detections += 1
-            counts.detection_total_us += verdict.late_us
-            counts.detection_max_us = max(counts.detection_max_us, verdict.late_us)
+            counts.detection_total_us += verdict.detection_us
+            counts.detection_max_us = max(counts.detection_max_us, verdict.detection_us)
 
     def document(self, view: ClusterView) -> list[dict[str, Any]]:
         """Return one JSON-compatible entry per period, oldest first."""

@@ -23,7 +23,7 @@ def classify_verdict(view: ClusterView, event: Verdict) -> VerdictView:
         phi_tenths=event.phi_tenths,
         detector=event.detector,
         truth=truth,
-        late_us=late_us,
+        detection_us=late_us,
     )
 
 

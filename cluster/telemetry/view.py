@@ -109,7 +109,7 @@ class VerdictView(msgspec.Struct, frozen=True):
 
     Attributes:
         truth: "true" (the subject was down, paused or unreachable), "false" (it was healthy) or "cleared".
-        late_us: The detection latency of a correct conviction.
+        detection_us: The detection latency of a correct conviction.
     """
 
     at_us: Micros
@@ -119,7 +119,7 @@ class VerdictView(msgspec.Struct, frozen=True):
     phi_tenths: int
     detector: str
     truth: str
-    late_us: Micros
+    detection_us: Micros = msgspec.field(name="late_us")
 
 
 class Rumour(msgspec.Struct, frozen=True):
@@ -272,18 +272,20 @@ class ClusterView(msgspec.Struct, frozen=True):
     faults: dict[int, FaultView] = {}
     past_faults: tuple[PastFault, ...] = ()
     exits: tuple[UnexpectedExit, ...] = ()
-    reigns: tuple[LeaderTerm, ...] = ()  # leader terms, oldest first
+    leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")  # leader terms, oldest first
     votes: tuple[VoteGiven, ...] = ()
     verdicts: tuple[VerdictView, ...] = ()  # failure detector decisions
     rumours: tuple[Rumour, ...] = ()
     ops: OpsCounted | None = None
     acked: AckedCounted | None = None
-    lights: dict[str, LightChanged] = {}  # the latest status of each check, by name
+    checks: dict[str, LightChanged] = msgspec.field(
+        default_factory=dict, name="lights"
+    )  # the latest status of each check, by name
     log: tuple[LogLine, ...] = ()
     log_total: int = 0
     series: tuple[Sample, ...] = ()
     frozen: bool = False
-    seats: tuple[str, ...] = ()  # the names of the attached clients
+    clients: tuple[str, ...] = msgspec.field(default=(), name="seats")  # the names of the attached clients
     last_command: str = ""
     last_answer: str = ""
     last_ok: bool = True
@@ -292,13 +294,17 @@ class ClusterView(msgspec.Struct, frozen=True):
     clean: bool = True  # whether the shutdown was orderly
     totals: Totals = Totals()
     speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
-    until: str = ""  # the condition on which the lab will freeze, such as "role leader"
-    waiting: CommitProgress = CommitProgress()  # used to detect stalled commits
-    stood_us: Micros = 0  # duration of the current freeze
-    operators: tuple[str, ...] = ()  # the attached clients (`seats`) that may send commands
+    freeze_condition: str = msgspec.field(
+        default="", name="until"
+    )  # the condition on which the lab will freeze, such as "role leader"
+    commit_progress: CommitProgress = msgspec.field(
+        default=CommitProgress(), name="waiting"
+    )  # used to detect stalled commits
+    freeze_duration_us: Micros = msgspec.field(default=0, name="stood_us")  # duration of the current freeze
+    operators: tuple[str, ...] = ()  # the attached clients (`clients`) that may send commands
     kept: bool = False  # the lab keeps running after they detach
     faults_total: int = 0  # including those that `past_faults` no longer holds
-    leader_terms_total: int = 0  # including those that `reigns` no longer holds
+    leader_terms_total: int = 0  # including those that `leader_terms` no longer holds
     tunings: tuple[TuningPeriod, ...] = ()  # oldest first
     undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted, oldest first
     heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by observer, oldest first
@@ -322,7 +328,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     @property
     def latest_event_us(self) -> Micros:
         """The newest event time, including during a freeze."""
-        return self.now_us + self.stood_us
+        return self.now_us + self.freeze_duration_us
 
 
 EMPTY = ClusterView()

@@ -50,14 +50,14 @@ class KeyValueClient:
     """A client over one router. Writes may be concurrent, and share a session if `policy` allows retries."""
 
     def __init__(self, router: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
-        self._route = router
+        self._router = router
         self._timeout_us = timeout_us
         self._retries = RetrySession(policy)
         self._session_lock = asyncio.Lock()
 
     async def request(self, operation: Operation) -> Reply:
         """Send an operation to the leader, without retries."""
-        reply, _ = await self._route.request(operation, self._timeout_us)
+        reply, _ = await self._router.request(operation, self._timeout_us)
         return reply
 
     async def read(self, read: Get, within_us: Micros) -> tuple[Reply, NodeId]:
@@ -76,7 +76,7 @@ class KeyValueClient:
         """
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:
-            return await self._route.request(write, self._timeout_us)
+            return await self._router.request(write, self._timeout_us)
         deadline_us = loop_time_us() + (within_us or self._timeout_us)
         reply, node = await self._write_in_session(write, deadline_us, attempts)
         if (reply.outcome, reply.error) == ("fail", NO_SESSION):
@@ -114,7 +114,7 @@ class KeyValueClient:
             attempt = attempt + 1
             left_us = deadline_us - loop_time_us()
             attempt_timeout_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
-            reply, node = await self._route.request(build_request(), max(_SHORTEST_ATTEMPT_US, attempt_timeout_us))
+            reply, node = await self._router.request(build_request(), max(_SHORTEST_ATTEMPT_US, attempt_timeout_us))
             if reply.error == NO_SESSION:
                 # The failure is definite only if no earlier attempt may have been applied.
                 return (reply if may_have_applied else Reply("fail", error=NO_SESSION)), node
@@ -150,7 +150,7 @@ class KeyValueClient:
         # The keys already yielded for `revision`, because a batch may end within a revision.
         yielded_keys: set[str] = set()
         while True:
-            stream = await self._route.watch(Watch(first, end, revision), self._timeout_us)
+            stream = await self._router.watch(Watch(first, end, revision), self._timeout_us)
             try:
                 async for reply in stream:
                     assert isinstance(reply.body, Changes)

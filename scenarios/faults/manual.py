@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container
 
-from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Resume, SetToggle, Thaw, Type
+from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Resume, SetSetting, Thaw, Type
 from cluster.core.errors import UsageError
 from scenarios import process_messages as control
 from scenarios.faults.manual_links import ManualLinkFaults
@@ -68,7 +68,7 @@ class ManualFaults:
                 return self._heal(command)
             case Arm():
                 return self._arm(command)
-            case SetToggle(toggle=setting, value=value):
+            case SetSetting(setting=setting, value=value):
                 self._change_setting(setting, value)
                 self._timeline.log.log_manual_action("set", f"{setting}={value}", now_ns() // 1_000)
                 return f"{setting} set to {value}"

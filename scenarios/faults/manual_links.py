@@ -11,7 +11,16 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from cluster.commands.model import Command, Cut, DropResponse, HoldResponse, Isolate, Links, Slow, Spoil
+from cluster.commands.model import (
+    Command,
+    DropResponse,
+    HoldResponse,
+    Isolate,
+    Latency,
+    Links,
+    Partition,
+    RandomLinkFault,
+)
 from cluster.core.errors import UsageError
 from scenarios.faults.links import LinkFaults
 from scenarios.faults.log import FaultStep
@@ -89,20 +98,20 @@ class ManualLinkFaults:
 
     def _request_of(self, command: Command) -> _LinkFaultRequest | None:
         match command:
-            case Cut(sides=sides, one_way=one_way, for_us=for_us):
+            case Partition(sides=sides, one_way=one_way, for_us=for_us):
                 joined = (" > " if one_way else " | ").join(" ".join(side) for side in sides)
                 return _LinkFaultRequest("cut", joined, crossing_pairs(Sides(sides, one_way), self._members), for_us)
             case Isolate(targets=targets, for_us=for_us):
                 return _LinkFaultRequest("cut", f"{' '.join(targets)} | all others", self._links_of(targets), for_us)
-            case Slow(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
+            case Latency(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
                 return _LinkFaultRequest(
                     "slow", _format_links(links), self._links_between(links), for_us, delay_us, jitter_us
                 )
-            case DropResponse(caller=caller, called=called):
+            case DropResponse(caller=caller, callee=called):
                 return self._response_request(command, "drop_response", caller, called)
-            case HoldResponse(caller=caller, called=called, hold_us=hold_us):
+            case HoldResponse(caller=caller, callee=called, hold_us=hold_us):
                 return self._response_request(command, "hold_response", caller, called, hold_us)
-            case Spoil(verb="loss", links=links, for_us=for_us, chance=chance):
+            case RandomLinkFault(verb="loss", links=links, for_us=for_us, chance=chance):
                 return _LinkFaultRequest(
                     "loss", _format_links(links), self._links_between(links), for_us, chance=chance
                 )

@@ -162,7 +162,7 @@ class RpcClient:
 
     async def _open_connection(self) -> _Connection:
         async with self._connecting:
-            if self._connection is None or self._connection.gone:
+            if self._connection is None or self._connection.is_closed:
                 try:
                     _, self._connection = await asyncio.get_running_loop().create_unix_connection(
                         _Connection, self._path

@@ -467,7 +467,7 @@ class Orchestrator:
             case Exited(name=name) if not (faults.exit_pending(name) or 0 < self._ended_ns < report.at_us * 1_000):
                 # The exit happened during the run but was reported after it. List it without changing the verdict.
                 self._unexpected_exits.append(self._processes.unexpected_exit(report))
-            case Refused(name=name, why=why):
+            case Refused(name=name, reason=why):
                 self._fail(f"{name} could not be started: {why}")
             case _:
                 pass

@@ -109,7 +109,7 @@ class Processes:
         end = self._children.describe_exit(exited.status, self.log_path(exited.name))
         at_ms = (exited.at_us - self._began_us) / 1_000
         return UnexpectedExit(
-            exited.name, exited.pid, at_ms, end.how, end.signal or None, end.code, end.last_words, end.by_itself
+            exited.name, exited.pid, at_ms, end.description, end.signal or None, end.code, end.log_tail, end.crashed
         )
 
     def describe_exit(self, name: str, status: int) -> str:
@@ -188,7 +188,7 @@ class Processes:
         result = await children.shut_down(grace_s=_EXIT_GRACE_S, zygote_s=_ZYGOTE_EXIT_TIMEOUT_S)
         if self._server is not None:
             self._server.close()
-        self.zygote_exit_reason = result.zygote.how
+        self.zygote_exit_reason = result.zygote.description
         return result.zygote.code == 0 and not result.survivors
 
     def register(self, name: str, connection: _Connection) -> None:

@@ -159,9 +159,9 @@ def _run_processes(
 ) -> Outcome:
     """Set up the working directory, servers, proxies and zygote, then run the event loop and return the outcome."""
     with ExitStack() as stack:
-        base = rundir.base_dir(of="incidents")
+        base = rundir.base_dir(purpose="incidents")
         rundir.remove_stale(base)
-        work = rundir.make(base)
+        work = rundir.create_run_dir(base)
         stack.enter_context(remove_on_exit(work.path))
         stack.callback(work.close)
         waits = options.waits_for_go and ui is not None

@@ -60,7 +60,7 @@ def _keys() -> Iterator[str]:
     """List the keys under the topics of the `?` help, with the lab's topics first."""
     for group in dict.fromkeys((*_LAB_GROUPS, *MODES.topics)):
         yield f"\n### {MODES.topics[group]}\n"
-        rows = ((f"`{action.shown}`", action.help) for action in listed_actions(group))
+        rows = ((f"`{action.key_label}`", action.help) for action in listed_actions(group))
         yield from _table(("Key", "Action"), rows)
     yield ""
 
@@ -72,14 +72,14 @@ def listed_actions(group: str) -> list[Action]:
     """
     listed: list[Action] = []
     for action in MODES.actions:
-        if action.group == group and not (listed and second_key(listed[-1]) == action.shown):
+        if action.group == group and not (listed and second_key(listed[-1]) == action.key_label):
             listed.append(action)
     return listed
 
 
 def second_key(action: Action) -> str | None:
     """Return the second key of an action that shows two, such as `N` for `n N` and `⇧→` for `⇧← →`."""
-    pair = re.fullmatch(r"(⇧?)(?:←|\S )(\S)", action.shown)
+    pair = re.fullmatch(r"(⇧?)(?:←|\S )(\S)", action.key_label)
     return pair[1] + pair[2] if pair else None
 
 

@@ -75,8 +75,8 @@ def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
 def test_key_table_lists_every_key() -> None:
     text = "\n".join(TABLES["keys"]()).replace("\\|", "|")
     for action in load_modes().actions:
-        has_own_row = f"| `{action.shown}` | {action.help} |" in text
-        is_in_pair = action.shown in map(second_key, listed_actions(action.group))
+        has_own_row = f"| `{action.key_label}` | {action.help} |" in text
+        is_in_pair = action.key_label in map(second_key, listed_actions(action.group))
         assert has_own_row or is_in_pair, action.name
 
 

@@ -43,6 +43,7 @@ ALLOWED = {
     "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/watch/reducer.py: goes on",
+        "tui/cli/check_report.py",  # the keys of `passed_over`, which are released in JSON
     ),
     "converts units and symbols in finished text for display or speech": (
         "cluster/telemetry/durations.py",

@@ -97,7 +97,7 @@ async def run_and_kill(labs: Labs, data: Path, number: int, kept: dict[str, str]
     lab = await labs.open(LabSpec(nodes=3, seed=number + 1, data_dir=str(data), workload_rate=RATE, clients=8))
     client = ConcurrentClient(await LiveSession.attach(lab.session.run_dir, "hand"))
     assert await missing(client, kept) == []
-    assert [light for light in lab.view.lights.values() if light.state == "violated"] == []
+    assert [light for light in lab.view.checks.values() if light.state == "violated"] == []
     fresh: dict[str, str] = {}
     writers = [asyncio.create_task(write(client, f"{number}-{writer}", fresh)) for writer in range(WRITERS)]
     before, began_s = completed_ops(await lab.until(completed_ops)), time.monotonic()

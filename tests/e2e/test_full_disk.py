@@ -42,7 +42,7 @@ async def fill_disk_and_recover(labs: Labs, disk: SmallDisk, kib: int, snapshot_
     assert view.acked is not None
     assert view.acked.acked > 0
     assert view.acked.lost == 0
-    assert {light.light: light.state for light in view.lights.values() if light.state == "violated"} == {}
+    assert {light.light: light.state for light in view.checks.values() if light.state == "violated"} == {}
 
 
 @pytest.mark.exhaustive

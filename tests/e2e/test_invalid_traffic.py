@@ -183,7 +183,7 @@ async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> No
         (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(100_000),
     ):
         await _expect_disconnect(lambda: asyncio.open_unix_connection(path), greeting + nonsense)
-    await lab.until(lambda view: view.seats == ("tester",))
+    await lab.until(lambda view: view.clients == ("tester",))
     await _assert_unaffected(lab, memory, leader)
 
 
@@ -196,7 +196,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
         lambda: asyncio.open_unix_connection(path), wire.CONTROL.encode(Hello("seat", "flood")) + flood
     )
     await lab.until(lambda _: any("pending commands from flood" in event.what for event in lab.all_of(NodeComplaint)))
-    await lab.until(lambda view: view.seats == ("tester",))
+    await lab.until(lambda view: view.clients == ("tester",))
     await _assert_unaffected(lab, memory, leader)
 
 
@@ -211,7 +211,7 @@ async def test_clients_that_never_read_do_not_grow_supervisor_memory(labs: Labs)
         client.connect(path)
         client.sendall(wire.CONTROL.encode(Hello("seat", f"deaf{number}", observer=True)))
         non_readers.append(client)
-    await lab.until(lambda view: len(view.seats) == 13)
+    await lab.until(lambda view: len(view.clients) == 13)
     for number in range(300):
         await lab.order(f"loss n1>n2 {1 + number % 90}% for 20ms")
     await _assert_unaffected(lab, memory, leader)

@@ -151,7 +151,7 @@ def test_unknown_events_are_skipped_and_reported(tmp_path: Path, capsys: pytest.
     assert (recording.count, recording.damaged) == (before.count + 2, 0)
     left_out = "skipped events from a newer faultline version: 4 (glow, notes, weather)"
     note = f"{file}: {left_out} ({recording.count} events readable)"
-    assert recording.note == note
+    assert recording.damage_warning == note
     assert run(["check", file]) == 0  # the client history is complete
     assert note in capsys.readouterr().err
 
@@ -172,7 +172,7 @@ def test_unknown_events_are_skipped_and_reported(tmp_path: Path, capsys: pytest.
 def test_corrupt_frame_is_not_mistaken_for_a_newer_event(damaged: object, tmp_path: Path) -> None:
     recording = _opened(_recording(tmp_path, damaged))
     assert recording.damaged == 1
-    assert "newer" not in recording.note
+    assert "newer" not in recording.damage_warning
 
 
 def test_no_two_types_are_one_flipped_bit_apart() -> None:

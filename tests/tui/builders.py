@@ -59,4 +59,4 @@ def running_context(
 def keys_in_scope(ui: UiState) -> list[Action]:
     """Return the actions that exist now, including those whose keys another action overrides."""
     scopes = MODES.current(ui).scopes(ui)
-    return [action for action in MODES.actions if action.offered(ui, scopes)]
+    return [action for action in MODES.actions if action.is_offered(ui, scopes)]

@@ -65,7 +65,7 @@ class FakeSearch:
             for place in range(1, len(self._events))
             if self._wanted(fold_all(EMPTY, self._events[: place + 1]).log[-1])
         ]
-        self.hits = SearchMatches(tuple(found), len(found), whole=True)
+        self.hits = SearchMatches(tuple(found), len(found), is_complete=True)
         return self.hits
 
 
@@ -119,7 +119,7 @@ class FakePlayback(FakeSession):
         return Position(self.position_us, self.length_us, found.chapter_at(self.place), found)
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
-        begins = [chapter.told for chapter in self.position.outline.chapters]
+        begins = [chapter.event_count for chapter in self.position.outline.chapters]
         later = min((place for place in begins if place > self.place), default=len(self._playback))
         return self.step(
             (later if chapters > 0 else max((place for place in begins if place < self.place), default=1)) - self.place

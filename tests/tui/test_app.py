@@ -184,8 +184,8 @@ async def test_failing_pane_shows_an_error_and_warns_once() -> None:
         await painted(pilot)
         assert "phi cannot be drawn: KeyError" in text_of(app, "phi")
         assert "nodes " in text_of(app, "nodes")
-        assert len(app.complaints) == 1
-        assert "KeyError" in app.complaints[0]
+        assert len(app.errors) == 1
+        assert "KeyError" in app.errors[0]
 
 
 async def test_dashboard_stays_usable_after_losing_the_lab() -> None:
@@ -193,7 +193,7 @@ async def test_dashboard_stays_usable_after_losing_the_lab() -> None:
         session.end(FaultlineError("the supervisor is gone"))
         await painted(pilot)
         assert "the supervisor is gone" in toasts(app)
-        assert app.complaints == ["the supervisor is gone"]
+        assert app.errors == ["the supervisor is gone"]
         await pilot.press("down")
         await painted(pilot)
         assert "cursor n2" in text_of(app, "nodes")
@@ -205,7 +205,7 @@ async def test_lab_shutdown_shows_its_reason() -> None:
         session.end()
         await painted(pilot)
         assert "lab stopped: the last operator left" in toasts(app)
-        assert app.complaints == []
+        assert app.errors == []
 
 
 # ---- recordings, themes, mouse --------------------------------------------------------------------------------------

@@ -46,12 +46,12 @@ class CounterScreen(ModeScreen):
 class CounterController(Controller):
     def do(self, action: Action, key: str = "") -> None:
         if action.name == "counter":
-            self._store.act(r.ScreenChosen("counter", 1))
+            self._store.dispatch(r.ScreenChosen("counter", 1))
         else:
             self.move(1)
 
     def move(self, by: int) -> None:
-        self._store.act(r.StateChanged(CounterState(self._store.ui.of(CounterState).count + by)))
+        self._store.dispatch(r.StateChanged(CounterState(self._store.ui.of(CounterState).count + by)))
 
     def quit_notice(self) -> QuitNotice:
         return QuitNotice("The count will be lost.")
@@ -63,8 +63,16 @@ class CounterMode(Mode[CounterController]):
     panes: ClassVar = {"total": __name__}
     topics: ClassVar = {"counting": "Counting"}
     actions = (
-        Action(name="counter", scope="tabs", keys=("7",), shown="7", group=TAB_GROUP, order=7, label="Counter"),
-        Action(name="add", scope="counter", keys=("x",), shown="x", group="counting", label="Add", about="Add one."),
+        Action(name="counter", scope="tabs", keys=("7",), key_label="7", group=TAB_GROUP, order=7, label="Counter"),
+        Action(
+            name="add",
+            scope="counter",
+            keys=("x",),
+            key_label="x",
+            group="counting",
+            label="Add",
+            description="Add one.",
+        ),
     )
 
     def create_controller(self, context: Context) -> CounterController:
@@ -79,7 +87,7 @@ class CounterMode(Mode[CounterController]):
 
 async def test_custom_mode_has_its_own_screen_state_keys_footer_and_help() -> None:
     session = FakeSession()
-    app = FaultlineApp(session, healthy(), UiState(), staging=DashboardOptions([CounterMode()]))
+    app = FaultlineApp(session, healthy(), UiState(), dashboard_options=DashboardOptions([CounterMode()]))
     async with app.run_test(size=(200, 50)) as pilot:
 
         async def press(*keys: str) -> None:
@@ -94,7 +102,7 @@ async def test_custom_mode_has_its_own_screen_state_keys_footer_and_help() -> No
         await press("7", "x", "x", "down")
         assert "count 3 of 5 nodes" in text_of(app, "total")
         assert text_of(app, "keys").startswith(" x Add  │ y Copy")
-        assert not app.store.ui.last, "x crashes a node only on the lab's screens"
+        assert not app.store.ui.status, "x crashes a node only on the lab's screens"
 
         await press("question_mark")
         assert all(text in text_of(app, "overlay") for text in ("COUNTING", "Add one.", "the running total"))
@@ -108,12 +116,12 @@ async def test_custom_mode_has_its_own_screen_state_keys_footer_and_help() -> No
 
         await press("q")
         assert "The count will be lost." in str(app.screen.query_one("#sentence").render())
-    assert app.complaints == []
+    assert app.errors == []
 
 
 def test_duplicate_action_name_is_rejected() -> None:
     class Clashing(CounterMode):
-        actions = (Action(name="crash", scope="counter", keys=("x",), shown="x", group="counting", label="Crash"),)
+        actions = (Action(name="crash", scope="counter", keys=("x",), key_label="x", group="counting", label="Crash"),)
 
     with pytest.raises(ValueError, match="'crash' is declared twice"):
         load_modes(Clashing())
@@ -125,7 +133,7 @@ def test_every_declared_screen_overlay_and_pane_can_be_loaded(mode: Mode[Control
     assert all(callable(MODES.load_selector(name)) for name in mode.panes)
     for name in mode.screens:
         screen = MODES.load_screen(name)
-        assert {screen.TITLE, screen.PULSE, screen.NARRATOR, *(pane.name for pane in screen.PANES)} <= set(mode.panes)
+        assert {screen.TITLE, screen.SUMMARY, screen.NARRATOR, *(pane.name for pane in screen.PANES)} <= set(mode.panes)
 
 
 @pytest.mark.processes

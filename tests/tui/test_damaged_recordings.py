@@ -35,7 +35,7 @@ def damage_note(path: Path) -> str:
     except UsageError as error:
         return str(error)
     recording.close()
-    return recording.note
+    return recording.damage_warning
 
 
 @pytest.fixture(scope="module")
@@ -50,7 +50,7 @@ def test_flipped_bit_is_reported(tmp_path: Path, trace: tuple[Event | HistoryLin
     path = tmp_path / "whole.flt"
     journal = Journal(str(path), pytest.fail)
     for count, event in enumerate(trace):
-        journal.history(event) if isinstance(event, HistoryLine) else journal.write(event)
+        journal.write_history(event) if isinstance(event, HistoryLine) else journal.write(event)
         if count % 40 == 0:
             journal.flush()
     journal.close()
@@ -117,7 +117,7 @@ def test_unknown_node_or_impossible_timestamp_is_reported_as_damage(
     path = tmp_path / "a.flt"
     path.write_bytes(MAGIC + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
-    assert "damaged frames skipped: 1" in recording.note
+    assert "damaged frames skipped: 1" in recording.damage_warning
     assert [type(event) for event in recording.events(recording.count - 2, recording.count)] == [
         RumourLearned,
         Heartbeat,
@@ -131,7 +131,7 @@ def test_gap_of_several_hours_is_not_damage(tmp_path: Path) -> None:
     path = tmp_path / "a.flt"
     path.write_bytes(MAGIC + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
-    assert (recording.note, recording.ended_us) == ("", 40_000 * SECOND)
+    assert (recording.damage_warning, recording.ended_us) == ("", 40_000 * SECOND)
     recording.close()
 
 

@@ -76,7 +76,7 @@ async def test_key_burst_runs_the_incident_selected_at_the_key_press(
         FakeSession(),
         healthy(),
         ui_state(),
-        staging=DashboardOptions([IncidentsMode(tmp_path, RunDefaults(scale=1.0))]),
+        dashboard_options=DashboardOptions([IncidentsMode(tmp_path, RunDefaults(scale=1.0))]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         for burst in range(3):

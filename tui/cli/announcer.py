@@ -16,7 +16,7 @@ from cluster.telemetry.events import CommandDone, Event, TuningChanged
 from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
 from tui.modes.lab.panes.plain_text import plain, with_full_stop
-from tui.modes.lab.panes.recent_events import just_now
+from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
 SETTLED_US: Micros = 300 * MS  # a state is announced once it has lasted this long
 MAX_DELAY_US: Micros = 2 * SECOND  # if the state keeps changing, the current one is announced after this delay
@@ -79,7 +79,7 @@ class Announcer:
     def poll(self, view: ClusterView, at_us: Micros) -> list[str]:
         """Return the sentences that are due at `at_us`: fault starts and ends, leader changes, and the status."""
         lines = self._fault_announcements(view)
-        if (past := just_now(view)) and past != self._last_just_now:
+        if (past := describe_recent_leader_change(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
         self._last_just_now = past or self._last_just_now
         return [plain(line) for line in [*lines, *self._settled_sentence(view, at_us)]]

@@ -284,8 +284,8 @@ def _read_recording(path: str, skipped: SkipReasons) -> list[HistoryEntry]:
     from cluster.session.playback import Recording
 
     with closing(Recording(path)) as recording:
-        if recording.holes:
-            raise UsageError(f"{recording.note}: a history with gaps cannot be checked")
-        if recording.note:
-            print(f"faultline: {recording.note}", file=sys.stderr)
+        if recording.history_gaps:
+            raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
+        if recording.damage_warning:
+            print(f"faultline: {recording.damage_warning}", file=sys.stderr)
         return list(jsonl.entries_of_recording(recording.history(), skipped))

@@ -37,6 +37,6 @@ def command() -> int:
         click.echo(f"{name:<10} {value.text:<16} {value.source}")
     if file is not None and not file.exists():
         click.echo(with_launcher_name(f"{file} does not exist\nsee `faultline config --help` for its format"))
-    for warning in config.complaints:
+    for warning in config.warnings:
         print_error(warning, USAGE)
-    return USAGE if config.complaints else GOOD
+    return USAGE if config.warnings else GOOD

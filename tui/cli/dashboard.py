@@ -170,9 +170,13 @@ def build_app(
 
     home = state_home()
     config = load_config({"theme": theme, "glyphs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
-    ui = replace(ui, ascii=config.of("glyphs") == "ascii", newcomer=config.newcomer, past=config.lines)
+    ui = replace(ui, ascii=config.of("glyphs") == "ascii", is_new_user=config.is_new_user, history=config.history)
     return FaultlineApp(
-        session, initial, ui, theme=config.of("theme"), staging=options._replace(config=config, kept=home)
+        session,
+        initial,
+        ui,
+        theme=config.of("theme"),
+        dashboard_options=options._replace(config=config, state_dir=home),
     )
 
 
@@ -189,7 +193,7 @@ async def run_app(
     app.error_console = Console(
         stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)
     )
-    saved_history = app.store.ui.past
+    saved_history = app.store.ui.history
     on_start = splash.hand_over if splash is not None else None
     # Textual only calls `driver_class`, so a partial can stand in for the class.
     app.driver_class = partial(TerminalOutputDriver, on_start=on_start)  # type: ignore[assignment]
@@ -204,10 +208,10 @@ async def run_app(
             await app.run_async(mouse=app.takes_mouse)
         finally:
             script_task.cancel()
-            save_history(state_home(), saved_history, app.store.ui.past)
+            save_history(state_home(), saved_history, app.store.ui.history)
             await app.context.close()
             await session.close()
-    for warning in app.complaints:
+    for warning in app.errors:
         _print_notice(warning)
     if app.return_code:
         raise EnvironmentFailed(f"internal error: the dashboard crashed ({TRACEBACK_HINT})")

@@ -253,8 +253,8 @@ def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
     from cluster.session.recorded_trace import load_recorded_run
 
     try:
-        if recording.note:
-            print_error(recording.note, GOOD)
+        if recording.damage_warning:
+            print_error(recording.damage_warning, GOOD)
         run = load_recorded_run(recording)
         if run.gap_warning:
             print_error(f"{path}: {run.gap_warning}", GOOD)

@@ -79,6 +79,6 @@ async def _run_debugger_screen(run: DebuggedRun, source: str) -> None:
         app.context.controller(DebuggerMode).enter()
 
     session = IdleSession()
-    ui = UiState(screen="time", lab=False).updated(DebuggerState(source=source))
+    ui = UiState(screen="time", has_lab=False).updated(DebuggerState(source=source))
     app = build_app(session, EMPTY, ui, "", DashboardOptions([DebuggerMode(run)], begin))
     await run_app(app, session)

@@ -114,7 +114,7 @@ def command(
     require_terminal()
     return asyncio.run(
         _run_presentation(
-            UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), ensure_runs_dir(runs), theme
+            UiState(screen="demo", ascii=ascii_only, has_lab=False).updated(demo), ensure_runs_dir(runs), theme
         )
     )
 

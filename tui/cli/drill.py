@@ -254,7 +254,7 @@ def _run_full_screen_drill(options: DrillOptions) -> int:
 
     require_terminal()
     drill = DrillRun(options)
-    if asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, lab=False))):
+    if asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, has_lab=False))):
         return INTERRUPTED
     if drill.last_saved is None:
         print_progress("drill not scored: you quit before it finished")
@@ -275,7 +275,9 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
     def begin(app: FaultlineApp) -> None:
         app.context.controller(DrillMode).enter()
         if list_resumable(drills_home()):
-            app.say(with_launcher_name("An earlier drill was disconnected. Resume it with `faultline drill --join`."))
+            app.show_toast(
+                with_launcher_name("An earlier drill was disconnected. Resume it with `faultline drill --join`.")
+            )
 
     session = IdleSession()
     app = build_app(session, EMPTY, ui, "", DashboardOptions([DrillMode(drill)], begin))

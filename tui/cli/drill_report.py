@@ -26,7 +26,7 @@ from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
 from tui.cli.wrapping import wrap_labelled
-from tui.widgets.drawing.spans import listed
+from tui.widgets.drawing.spans import join_names
 
 
 def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
@@ -71,9 +71,9 @@ def _change_and_fix_lines(log: DrillLog) -> Iterator[str]:
     for change, rating, served_note in _rate_mitigations(log, measured):
         detail = f": {served_note}" if served_note else ""
         isolated_rating = f" ({rating.text}{detail})" if rating else ""
-        yield f"  changed    {listed(change.settings)}: {change.description}{isolated_rating}"
+        yield f"  changed    {join_names(change.settings)}: {change.description}{isolated_rating}"
     if measured is not None and measured.minimal_fix:
-        yield f"  fix        {listed(measured.minimal_fix)} (minimal fix)"
+        yield f"  fix        {join_names(measured.minimal_fix)} (minimal fix)"
 
 
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:

@@ -38,8 +38,8 @@ def command(file: str, kind: str) -> int:
         for line in lines:
             out.write(escape_controls(encoder.encode(line).decode()).encode() + b"\n")
     out.flush()
-    if recording.note:
-        print(f"faultline: {recording.note}", file=sys.stderr)
+    if recording.damage_warning:
+        print(f"faultline: {recording.damage_warning}", file=sys.stderr)
     return 0
 
 

@@ -59,7 +59,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
         print(json.dumps(document, ensure_ascii=False))
     else:
         print(format_spoken_report(document) if lines else format_report(document))
-    for write_error in reporter.unwritten:
+    for write_error in reporter.write_errors:
         print_error(write_error, GOOD)  # a failed write does not change the verdict
     if failure:
         raise EnvironmentFailed(failure)
@@ -220,6 +220,6 @@ class _HeadlessRun:
     def _audited_since(self, before: ClusterView) -> bool:
         """Return whether the check of acknowledged writes has finished, or proved impossible, since `before`."""
         now = self.reporter.view
-        check = self.reporter.view.lights.get("acked")
-        impossible = check is not None and check.state == "unknown" and check is not before.lights.get("acked")
+        check = self.reporter.view.checks.get("acked")
+        impossible = check is not None and check.state == "unknown" and check is not before.checks.get("acked")
         return impossible or now.acked is not before.acked

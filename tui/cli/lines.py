@@ -89,7 +89,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     home = state_home()
     at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
-    store = Store(session.initial, UiState(observer=session.observer), seat=session.name)
+    store = Store(session.initial, UiState(observer=session.observer), client_name=session.name)
     client = LineClient(session, store, steps, interactive=os.isatty(source), quits_at_once=at_once)
     lines = InputLines(source, client.handle_line, client.handle_eof, client.terminate)
     loop = asyncio.get_running_loop()
@@ -211,7 +211,9 @@ class LineClient:
         self._command_to_confirm = None
         was_confirming_quit = self._confirming_quit
         self._confirming_quit = False
-        if unconfirmed is not None and line.lower() in ((unconfirmed.typed,) if unconfirmed.typed else ("y", "yes")):
+        if unconfirmed is not None and line.lower() in (
+            (unconfirmed.confirmation_text,) if unconfirmed.confirmation_text else ("y", "yes")
+        ):
             self._enqueue(unconfirmed.text)
         elif unconfirmed is not None and line.lower() in ("", "n", "no"):
             print_line("Cancelled.")
@@ -251,12 +253,12 @@ class LineClient:
             print_line(f"Error: {plain_text.with_full_stop(problem)}{more}")
             self._script_exit_code = USAGE
             return
-        if not command.sentence or not self.interactive:
+        if not command.consequence or not self.interactive:
             self._enqueue(command.text)
             return
         self._command_to_confirm = command
-        print_line(plain_text.plain(command.sentence))
-        print_line(f"Type '{command.typed or 'yes'}' to confirm, or enter an empty line to cancel.")
+        print_line(plain_text.plain(command.consequence))
+        print_line(f"Type '{command.confirmation_text or 'yes'}' to confirm, or enter an empty line to cancel.")
 
     def _enqueue(self, text: str) -> None:
         self._pending_count += 1
@@ -294,7 +296,7 @@ class LineClient:
     def request_quit(self) -> None:
         """Quit. If that would stop the lab, first ask the user to confirm by quitting again."""
         store = self.store
-        stop_warning = quit_sentence(store.view, store.ui, store.seat)
+        stop_warning = quit_sentence(store.view, store.ui, store.client_name)
         if self._confirming_quit or self._quits_at_once or not stop_warning:
             self.finished.set()
             return

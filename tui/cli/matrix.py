@@ -22,7 +22,7 @@ from tui.cli.incident_options import (
 )
 from tui.cli.run_in_series import run_autoscaled, run_one
 from tui.cli.user_paths import effects_home
-from tui.widgets.drawing.spans import listed
+from tui.widgets.drawing.spans import join_names
 
 if TYPE_CHECKING:
     from scenarios.drill.effects import Effects
@@ -143,4 +143,4 @@ def _measure_mitigations(
 def _minimal_fix_text(effects: Effects) -> str:
     home = effects_home()
     location = f" Saved to {home / effects.slug}.json." if home is not None else ""
-    return f"\n\nMinimal fix: {listed(effects.minimal_fix) or 'none found'}.{location}"
+    return f"\n\nMinimal fix: {join_names(effects.minimal_fix) or 'none found'}.{location}"

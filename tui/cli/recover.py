@@ -47,7 +47,7 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     if as_json:
         print(msgspec.json.encode(result).decode())
         return 0
-    torn = f"; discarded {result.cut_bytes} bytes of a torn write" if result.cut_bytes else ""
+    torn = f"; discarded {result.torn_bytes} bytes of a torn write" if result.torn_bytes else ""
     print(
         f"Recovered up to entry {result.index} of term {result.term} "
         f"(keys: {result.keys}, log entries replayed: {result.entries}){torn}"

@@ -61,7 +61,7 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
         observer=True,
         paused=True,
         ascii=ascii_only,
-        last=StatusText(playback.note.removeprefix(f"{file}: ")),
+        status=StatusText(playback.note.removeprefix(f"{file}: ")),
     )
     return show_session(playback, playback.initial, ui, theme)
 
@@ -102,12 +102,12 @@ def _list_chapters(file: str, as_json: bool) -> int:
     document = {
         "length_s": length_us / SECOND,
         "note": playback.note,
-        "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.said} for chapter in outline.chapters],
+        "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.descriptions} for chapter in outline.chapters],
     }
     lines = [
         f"{number:>3}  {clock(chapter.at_us, 0)}  {chapter.text}" for number, chapter in enumerate(outline.chapters, 1)
     ]
-    if outline.calm:
+    if outline.is_uneventful:
         lines.append("no faults or other events in this recording")
     print_result(document, lambda: "\n".join(lines), as_json=as_json)
     if playback.note and not as_json:

@@ -69,7 +69,7 @@ def open_as_recording(repro: Repro, path: str) -> Recording:
 
         def write(event: Event | HistoryLine) -> None:
             if isinstance(event, HistoryLine):
-                journal.history(event)
+                journal.write_history(event)
             else:
                 journal.write(event)
 
@@ -81,5 +81,5 @@ def open_as_recording(repro: Repro, path: str) -> Recording:
         recording = open_stored_recording(repro, path) if use_stored else Recording(file)
     if not same:
         notes.append(divergence_note(repro, path, shows_recording=use_stored))
-    recording.note = "; ".join(notes) or recording.note
+    recording.damage_warning = "; ".join(notes) or recording.damage_warning
     return recording

@@ -139,7 +139,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
             screenshot = await capture_dashboard(
-                EMPTY, shot.size, (), UiState(screen="console", lab=False), drill=drill
+                EMPTY, shot.size, (), UiState(screen="console", has_lab=False), drill=drill
             )
         await drill.close()
     if screenshot is None:
@@ -160,7 +160,9 @@ async def _capture_debugger(out: Path) -> None:
     setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
     await run.play()
-    screenshot = await capture_dashboard(EMPTY, shot.size, shot.keys, UiState(screen="time", lab=False), debugged=run)
+    screenshot = await capture_dashboard(
+        EMPTY, shot.size, shot.keys, UiState(screen="time", has_lab=False), debugged=run
+    )
     write(screenshot.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 

@@ -72,7 +72,9 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
 def _finding_of(outcome: Outcome | None) -> _Finding:
     if outcome is None or outcome.violation is None:
         return _Finding()
-    return _Finding(outcome.violation.light, outcome.violation.evidence, outcome.violation.witness, outcome.at_step)
+    return _Finding(
+        outcome.violation.check_name, outcome.violation.evidence, outcome.violation.witness, outcome.at_step
+    )
 
 
 def _stored_finding(repro: Repro) -> _Finding:

@@ -30,11 +30,11 @@ def format_exit_summary(view: ClusterView) -> str:
     ]
     if view.ops is not None:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations succeeded")
-    states = [check.state for check in view.lights.values()]
+    states = [check.state for check in view.checks.values()]
     if view.exits:
         more = f" (and {len(view.exits) - 1} more)" if len(view.exits) > 1 else ""
         parts.append(f"{view.exits[0].process} exited: {view.exits[0].how}{more}")
-    violated = [display_check(check.light) for check in view.lights.values() if check.state == "violated"]
+    violated = [display_check(check.light) for check in view.checks.values() if check.state == "violated"]
     if violated:
         parts.append(f"VIOLATED: {', '.join(violated)}")
     elif states:

@@ -13,7 +13,7 @@ def runs_home() -> Path:
     from cluster.processes.rundir import base_dir
 
     home = _state_path()
-    return home / "runs" if home is not None and _writable(home / "runs") else base_dir(of="runs")
+    return home / "runs" if home is not None and _writable(home / "runs") else base_dir(purpose="runs")
 
 
 def state_home() -> Path | None:

@@ -27,7 +27,7 @@ def watch_run(slug: str, options: RunOptions, runs: Path, *, theme: str, ascii_o
 
     require_terminal()
     pane = 1 + SIDES.index(options.variant)
-    ui = UiState(screen="run", pane=pane, ascii=ascii_only, lab=False)
+    ui = UiState(screen="run", pane=pane, ascii=ascii_only, has_lab=False)
     ui = ui.updated(IncidentState(slug=slug, side=options.variant))
     return asyncio.run(_watch(slug, options, runs, theme, ui))
 
@@ -42,7 +42,7 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     except RecordsDamaged as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
     require_terminal()
-    ui = UiState(screen="run", ascii=ascii_only, lab=False).updated(IncidentState(slug=slug))
+    ui = UiState(screen="run", ascii=ascii_only, has_lab=False).updated(IncidentState(slug=slug))
     return asyncio.run(
         _run_dashboard(
             ui, theme, run_dir.parent, lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir)

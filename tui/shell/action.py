@@ -42,57 +42,57 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     keys: tuple[str, ...]
-    spare: tuple[str, ...] = ()
-    shown: str
+    fallback_keys: tuple[str, ...] = ()
+    key_label: str
     group: str
     label: str
-    text: str = ""
-    about: str = ""
-    who: str = "all"
+    command: str = ""
+    description: str = ""
+    role: str = "all"
     scope: str
     order: int = 0
-    risk: str = ""
+    danger_override: str = ""
     keywords: str = ""
 
     @property
     def verb(self) -> str:
         """The name under which the action's command is stored (`Verb.verb`), or "" if it sends no command."""
-        verb = verb_at(self.text)
+        verb = verb_at(self.command)
         return verb.verb if verb is not None else ""
 
     @property
     def key_with_label(self) -> str:
         """The key followed by its label: `p Partition`, `pgup Page up`."""
-        return f"{self.shown.split()[0]} {self.label}"
+        return f"{self.key_label.split()[0]} {self.label}"
 
     @property
     def help(self) -> str:
-        return self.about or (BY_NAME[self.verb].help if self.verb in BY_NAME else "")
+        return self.description or (BY_NAME[self.verb].help if self.verb in BY_NAME else "")
 
     @property
     def danger(self) -> str:
         """The danger level of the most dangerous command that the action can send."""
-        if self.risk:
-            return self.risk
+        if self.danger_override:
+            return self.danger_override
         return BY_NAME[self.verb].danger if self.verb in BY_NAME else SAFE
 
-    def allowed(self, ui: UiState) -> bool:
+    def is_allowed(self, ui: UiState) -> bool:
         """Return whether the user's role and the armed state permit the action."""
-        if self.who == "replay":
+        if self.role == "replay":
             return ui.mode == "REPLAY"
-        if self.who == "observer":
+        if self.role == "observer":
             return ui.observer
-        if self.who == "runner":
+        if self.role == "runner":
             return ui.armed or self.danger == SAFE
-        if self.who == "operator":
+        if self.role == "operator":
             return not ui.observer and (ui.armed or self.danger == SAFE)
         return True
 
-    def offered(self, ui: UiState, scopes: Container[str]) -> bool:
+    def is_offered(self, ui: UiState, scopes: Container[str]) -> bool:
         """Return whether the action is listed. A disarmed key is shown grey; a key that the role lacks is hidden."""
         if self.scope not in scopes:
             return False
-        return self.allowed(ui) or self.who == "runner" or (self.who == "operator" and not ui.observer)
+        return self.is_allowed(ui) or self.role == "runner" or (self.role == "operator" and not ui.observer)
 
 
 # The duration of a pause if the user presses enter at the prompt.

@@ -29,7 +29,7 @@ class ActionProvider(Provider):
         app = cast("HasKeyboard", self.app)
         return (
             (action, partial(app.keyboard.do, action.name))
-            for action in app.modes.offered(app.store.ui)
+            for action in app.modes.offered_actions(app.store.ui)
             if action.name != "palette"
         )
 
@@ -46,4 +46,4 @@ class ActionProvider(Provider):
 
 
 def _title_of_action(action: Action) -> str:
-    return f"{action.label}  ({action.shown})"
+    return f"{action.label}  ({action.key_label})"

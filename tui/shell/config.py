@@ -46,7 +46,7 @@ class Setting(NamedTuple):
 
     default: str
     expected: str
-    read: Callable[[str], str]
+    parse: Callable[[str], str]
 
 
 def _one_of(*values: str) -> Setting:
@@ -82,9 +82,9 @@ def _spellings(name: str) -> list[str]:
 def _parse_theme(text: str) -> str:
     from textual.theme import BUILTIN_THEMES  # a slow import, which reading the other settings must not trigger
 
-    from tui.widgets.themes import THEMES, theme_named
+    from tui.widgets.themes import THEMES, find_theme
 
-    return theme_named(text, {*BUILTIN_THEMES, *(theme.name for theme in THEMES), AUTO})
+    return find_theme(text, {*BUILTIN_THEMES, *(theme.name for theme in THEMES), AUTO})
 
 
 class SettingValue(msgspec.Struct, frozen=True):
@@ -97,7 +97,7 @@ class SettingValue(msgspec.Struct, frozen=True):
 
     text: str
     source: str
-    chosen: bool
+    replaceable: bool
 
 
 class Config(msgspec.Struct, frozen=True):
@@ -110,9 +110,9 @@ class Config(msgspec.Struct, frozen=True):
     """
 
     values: dict[str, SettingValue] = {}
-    complaints: tuple[str, ...] = ()
-    newcomer: bool = False
-    lines: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    is_new_user: bool = False
+    history: tuple[str, ...] = ()
 
     def of(self, name: str) -> str:
         """Return the value of a setting."""
@@ -139,31 +139,34 @@ def load_config(
     values = {}
     for name in names:
         setting = SETTINGS[name]
-        values[name] = SettingValue(setting.default, "default", chosen=True)
+        values[name] = SettingValue(setting.default, "default", replaceable=True)
         for key in _spellings(name):
             if chosen := _accepted_value(setting, saved.get(key)):
-                values[name] = SettingValue(chosen, "last choice", chosen=True)
+                values[name] = SettingValue(chosen, "last choice", replaceable=True)
         for key in _spellings(name):
             values[name] = from_file.get(key, values[name])
         for key in _spellings(name):
             variable = f"FAULTLINE_{key.upper()}"
             given = environment.get(variable, "")
             if given and (accepted := _accepted_value(setting, given)):
-                values[name] = SettingValue(accepted, variable, chosen=False)
+                values[name] = SettingValue(accepted, variable, replaceable=False)
             elif given:
                 complaints.append(f"{variable}={given}: expected {setting.expected}")
         if options.get(name):
-            values[name] = SettingValue(options[name], "option", chosen=False)
+            values[name] = SettingValue(options[name], "option", replaceable=False)
     saved_history = saved.get(HISTORY_KEY)
     lines = tuple(line for line in saved_history if isinstance(line, str)) if isinstance(saved_history, list) else ()
     return Config(
-        values, tuple(complaints[:WARNINGS_MAX]), newcomer=SENT_COMMAND_KEY not in saved, lines=lines[-HISTORY_MAX:]
+        values,
+        tuple(complaints[:WARNINGS_MAX]),
+        is_new_user=SENT_COMMAND_KEY not in saved,
+        history=lines[-HISTORY_MAX:],
     )
 
 
 def _accepted_value(setting: Setting, value: object) -> str:
     try:
-        return setting.read(value) if isinstance(value, str) else ""
+        return setting.parse(value) if isinstance(value, str) else ""
     except UsageError:
         return ""
 
@@ -195,7 +198,7 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
         elif name not in names:
             continue
         elif text := _accepted_value(SETTINGS[name], value):
-            values[key] = SettingValue(text, location, chosen=False)
+            values[key] = SettingValue(text, location, replaceable=False)
         else:
             complaints.append(
                 f"{location}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}"
@@ -242,7 +245,7 @@ def save_choice(config: Config, home: Path | None, name: str, value: str) -> str
     """Save a choice for later sessions, unless another source overrides it. Return the message for the user."""
     changed = f"{name} set to {value}"
     current = config.values.get(name)
-    if current is not None and not current.chosen:
+    if current is not None and not current.replaceable:
         source = "the command line" if current.source == "option" else current.source
         return f"{changed} for this session; not saved, because {source} sets it to {current.text}"
     if home is None:

@@ -37,7 +37,7 @@ class Click(NamedTuple):
     text: str
     column: int
     line: int
-    times: int
+    click_count: int
 
 
 class QuitOption(NamedTuple):
@@ -65,7 +65,7 @@ class QuitOption(NamedTuple):
 class QuitNotice(NamedTuple):
     """A warning about work that quitting would stop. If any controller sets `warning`, the user must confirm."""
 
-    sentence: str = ""
+    warning: str = ""
     option: QuitOption | None = None
 
 
@@ -95,13 +95,13 @@ class Controller:
         """Scroll up by `lines`, for a page key or the mouse wheel."""
         self.move(-lines)
 
-    def turn(self, by: int) -> None:
+    def move_focus(self, by: int) -> None:
         """Move the focus forward by `by` panes."""
-        self._store.act(r.PaneChosen(self._dashboard.panes(), by=by))
+        self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), by=by))
 
-    def to_newest(self) -> None:
+    def jump_to_newest(self) -> None:
         """Jump to the newest line."""
-        self._store.act(r.Scrolled(end=True))
+        self._store.dispatch(r.Scrolled(end=True))
 
     def back(self) -> bool:
         """Handle escape. Return false to let the shell exit zoom, clear the filter or scroll to the end."""
@@ -114,7 +114,7 @@ class Controller:
     def click(self, click: Click) -> None:
         """Handle a click. The shell has already focused the pane."""
 
-    def turn_overlay(self, by: int) -> None:
+    def step_overlay(self, by: int) -> None:
         """Show the item that is `by` places further in the open overlay."""
 
     def open_command_line(self, text: str = "") -> None:
@@ -173,7 +173,7 @@ class Context:
         self.modes = modes
         self._controllers: dict[str, Controller] = {}
         self._is_started = False
-        store.note(tabs=modes.tabs)
+        store.set_ui_fields(tabs=modes.tabs)
 
     @property
     def current(self) -> Controller:

@@ -21,9 +21,9 @@ class Dashboard(Protocol):
 
     context: Context
 
-    def pane(self) -> str: ...
+    def focused_pane(self) -> str: ...
     def row_panes(self) -> Sequence[RowPane]: ...
-    def say(self, text: str, *, bad: bool = False) -> None: ...
+    def show_toast(self, text: str, *, bad: bool = False) -> None: ...
 
 
 class CopyHandler:
@@ -39,7 +39,7 @@ class CopyHandler:
     def copy(self, what: str) -> None:
         """Copy the "screen", the focused "pane" or the selected "row"."""
         panes = {pane.pane: pane for pane in self._dashboard.row_panes()}
-        chosen = panes.get(self._dashboard.pane())
+        chosen = panes.get(self._dashboard.focused_pane())
         controller = self._dashboard.context.current
         match what:
             case "screen":
@@ -56,7 +56,7 @@ class CopyHandler:
     def select(self, text: str) -> None:
         self._selected = text
         if text:
-            self._dashboard.say(f"{describe_length(text)} selected: press ctrl+c to copy")
+            self._dashboard.show_toast(f"{describe_length(text)} selected: press ctrl+c to copy")
 
     def clear_selection(self) -> None:
         """Clear the mouse selection, for example because another key was pressed."""

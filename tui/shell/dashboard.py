@@ -27,12 +27,12 @@ class Dashboard(Protocol):
         If `typed` is not empty, the user confirms by typing that word.
         """
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         """Show a toast. `bad` marks it as an error."""
 
     def bell(self) -> None: ...
 
-    def begin(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
+    def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
         """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
 
     def open(self, what: str, *arguments: object) -> None:
@@ -50,13 +50,13 @@ class Dashboard(Protocol):
     def copy(self, what: str) -> None:
         """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         """Quit, after confirmation if that would stop a lab or a run."""
 
-    def panes(self) -> int:
+    def pane_count(self) -> int:
         """Return the number of panes on the current screen."""
 
-    def pane(self) -> str:
+    def focused_pane(self) -> str:
         """Return the name of the focused pane."""
 
     def row_panes(self, name: str) -> Sequence[PaneSize]:

@@ -60,25 +60,25 @@ class FrameClock:
         if focused:
             self.request()
 
-    def request(self, *, by_hand: bool = False, counting: bool = False) -> None:
+    def request(self, *, from_input: bool = False, counters_only: bool = False) -> None:
         """Schedule a frame.
 
         Set `from_input` if a key press caused the change, and `counters_only` if only counters changed.
         """
-        if by_hand:
+        if from_input:
             before_s = self._last_key_s
             self._last_key_s = self._timers.time()
             self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= AUTO_REPEAT_GAP_S else FPS_INPUT))
-        elif self._due is None or (self._is_due_for_counters and not counting):
-            self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTERS) if counting else self._period_s)
-            self._is_due_for_counters = counting
+        elif self._due is None or (self._is_due_for_counters and not counters_only):
+            self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTERS) if counters_only else self._period_s)
+            self._is_due_for_counters = counters_only
 
-    def request_for_response(self, *, news: bool = False) -> None:
+    def request_for_response(self, *, urgent: bool = False) -> None:
         """Schedule a frame for an event that a key may have caused.
 
         The frame is painted as quickly as after a key press if a key was pressed recently, or if `urgent` is set.
         """
-        if news or self._timers.time() - self._last_key_s <= KEY_RESULT_WINDOW_S:
+        if urgent or self._timers.time() - self._last_key_s <= KEY_RESULT_WINDOW_S:
             self._schedule_frame(1.0 / FPS_INPUT)
         else:
             self.request()

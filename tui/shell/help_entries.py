@@ -38,7 +38,7 @@ def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry
     Commands without a key are listed only in search results.
     """
     additions = modes.current(ui).help(ui)
-    actions = [action for action in modes.offered(ui) if action.name not in additions.hidden]
+    actions = [action for action in modes.offered_actions(ui) if action.name not in additions.hidden]
     entries = [_entry_for_action(action, modes.topics[action.group], ui) for action in actions]
     words = query.lower().split()
     if not words:
@@ -55,7 +55,7 @@ def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry
 def _entry_for_action(action: Action, topic: str, ui: UiState) -> HelpEntry:
     text = action.help + _WARNINGS.get(action.danger, "")
     keywords = " ".join((action.keywords, action.name, *(BY_NAME[action.verb].spellings if action.verb else ())))
-    return HelpEntry(action.name, topic, action.shown, action.label, text, action.allowed(ui), keywords)
+    return HelpEntry(action.name, topic, action.key_label, action.label, text, action.is_allowed(ui), keywords)
 
 
 def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:

@@ -11,7 +11,7 @@ from itertools import zip_longest
 from typing import Protocol
 
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip, fit, width_of, wrapped
+from tui.widgets.drawing.spans import clip, fit, width_of, wrap_to_rows
 from tui.widgets.legend import Legend
 
 KEY_CELLS = 7
@@ -57,7 +57,7 @@ def _legend_rows(legend: Legend, ui: UiState, query: str, width: int) -> Iterato
         if found:
             yield ((f"LEGEND: {section.upper()}", "heading"),)
         for glyph, symbol in found:
-            yield from wrapped(symbol.meaning, width, "", glyph.ljust(SYMBOL_CELLS), symbol.style, _LINES_MAX)
+            yield from wrap_to_rows(symbol.meaning, width, "", glyph.ljust(SYMBOL_CELLS), symbol.style, _LINES_MAX)
 
 
 def key_rows(
@@ -112,7 +112,7 @@ def _entry_rows(entry: Entry, width: int, *, is_selected: bool) -> list[Row]:
         (entry.label, f"{label}+cursor" if is_selected else label),
         (" " * (LABEL_CELLS - len(entry.label)), ""),
     )
-    first, *others = wrapped(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_MAX)
+    first, *others = wrap_to_rows(entry.text, width, text, " " * width_of(lead), lines_max=_LINES_MAX)
     return [clip((*lead, first[1]), width), *others]
 
 

@@ -33,7 +33,7 @@ class Keyboard:
             controller.before_key()
         if (prompt := self._store.ui.prompt) is not None:
             if key == "enter" or not prompt.is_line:  # an audience can read typed text in the prompt itself
-                self._store.act(r.KeyPressed(character or key))
+                self._store.dispatch(r.KeyPressed(character or key))
             self._handle_prompt_key(prompt, key, character)
             return True
         action = self._modes.for_key(key, self._store.ui)
@@ -42,15 +42,15 @@ class Keyboard:
         if action is not None:
             self.do(action.name, key)
             if action.name != "present":
-                self._store.act(r.KeyPressed(action.key_with_label))
+                self._store.dispatch(r.KeyPressed(action.key_with_label))
         return action is not None
 
     def do(self, name: str, key: str = "") -> None:
         """Run an action, or report why the user may not."""
         action = self._modes.by_name[name]
         owner = self._modes.action_owner(action)
-        if not action.allowed(self._store.ui):
-            self._context.dashboard.say(rejection_message(self._store.ui), bad=True)
+        if not action.is_allowed(self._store.ui):
+            self._context.dashboard.show_toast(rejection_message(self._store.ui), bad=True)
         elif owner is None:
             self._shell_actions[name]()
         else:
@@ -69,18 +69,18 @@ class Keyboard:
 
     def _handle_prompt_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "escape":
-            self._store.act(r.PromptClosed())
-            if prompt.verb == "/":
-                self._store.act(r.FilterChanged(""))
-        elif prompt.verb == "/":
-            self._filter.answer(prompt, key, character)
+            self._store.dispatch(r.PromptClosed())
+            if prompt.kind == "/":
+                self._store.dispatch(r.FilterChanged(""))
+        elif prompt.kind == "/":
+            self._filter.handle_key(prompt, key, character)
         else:
-            owner = next(controller for controller in self._context.running if prompt.verb in controller.prompts)
-            owner.prompts[prompt.verb](prompt, key, character)
+            owner = next(controller for controller in self._context.running if prompt.kind in controller.prompts)
+            owner.prompts[prompt.kind](prompt, key, character)
 
     def _handle_escape(self) -> None:
         if self._store.ui.prompt is not None or not self._context.current.back():
-            self._store.act(r.EscapePressed())
+            self._store.dispatch(r.EscapePressed())
 
     def _build_shell_actions(self) -> dict[str, Callable[[], None]]:
         context = self._context
@@ -88,19 +88,19 @@ class Keyboard:
         return {
             "up": lambda: context.current.move(-1),
             "down": lambda: context.current.move(1),
-            "next-pane": lambda: context.current.turn(1),
-            "last-pane": lambda: context.current.turn(-1),
+            "next-pane": lambda: context.current.move_focus(1),
+            "last-pane": lambda: context.current.move_focus(-1),
             "scroll-up": lambda: self.scroll(PAGE_LINES),
             "scroll-down": lambda: self.scroll(-PAGE_LINES),
-            "newest": lambda: context.current.to_newest(),
+            "newest": lambda: context.current.jump_to_newest(),
             "back": self._handle_escape,
-            "zoom": lambda: self._store.act(r.FlagToggled("zoom")),
-            "present": lambda: self._store.act(r.FlagToggled("presenting")),
+            "zoom": lambda: self._store.dispatch(r.FlagToggled("zoom")),
+            "present": lambda: self._store.dispatch(r.FlagToggled("presenting")),
             "palette": lambda: dashboard.open("palette"),
             "shell": lambda: dashboard.open("shell"),
             "themes": lambda: dashboard.open("themes"),
             "help": lambda: dashboard.open("help"),
             "copy-row": lambda: dashboard.copy("row"),
             "copy-pane": lambda: dashboard.copy("pane"),
-            "quit": dashboard.leave,
+            "quit": dashboard.request_quit,
         }

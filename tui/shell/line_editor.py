@@ -49,7 +49,7 @@ ERASES = {
 
 
 def prompt_after_key(
-    prompt: Prompt, key: str, character: str = "", *, offers: Sequence[str] = (), past: Sequence[str] = ()
+    prompt: Prompt, key: str, character: str = "", *, completions: Sequence[str] = (), history: Sequence[str] = ()
 ) -> Prompt:
     """Return the prompt after a key press. `key` is Textual's key name, and `character` is the typed or pasted text.
 
@@ -59,9 +59,9 @@ def prompt_after_key(
     value = prompt.value
     caret = prompt.caret
     if key == "tab":
-        return _complete(prompt, offers)
+        return _complete(prompt, completions)
     if key in ("up", "down"):
-        return _line_from_history(prompt, past, 1 if key == "up" else -1)
+        return _line_from_history(prompt, history, 1 if key == "up" else -1)
     if key in MOVES:
         return _with_value(prompt, value, MOVES[key](value, caret))
     if key in ERASES:
@@ -74,7 +74,7 @@ def prompt_after_key(
 
 
 def _with_value(prompt: Prompt, value: str, caret: int) -> Prompt:
-    return replace(prompt, value=value, at=min(max(0, caret), len(value)))
+    return replace(prompt, value=value, caret_index=min(max(0, caret), len(value)))
 
 
 def _complete(prompt: Prompt, offers: Sequence[str]) -> Prompt:
@@ -94,8 +94,8 @@ def _common_prefix(lines: Sequence[str]) -> str:
 
 def _line_from_history(prompt: Prompt, past: Sequence[str], by: int) -> Prompt:
     """Move `by` entries back in the history. Moving past the newest entry gives an empty line."""
-    back = min(max(0, prompt.recalled + by), len(past))
-    if back == prompt.recalled:  # no further entry: keep the current text
+    back = min(max(0, prompt.history_offset + by), len(past))
+    if back == prompt.history_offset:  # no further entry: keep the current text
         return prompt
     value = past[-back] if back else ""
-    return replace(_with_value(prompt, value, len(value)), recalled=back)
+    return replace(_with_value(prompt, value, len(value)), history_offset=back)

@@ -87,8 +87,8 @@ class Mode(Generic[ControllerT_co]):
     screens: ClassVar[Mapping[str, str]]
     overlays: ClassVar[Mapping[str, str]] = {}
     panes: ClassVar[Mapping[str, str]] = {}
-    curves: ClassVar[frozenset[str]] = frozenset()
-    matrices: ClassVar[frozenset[str]] = frozenset()
+    animated_panes: ClassVar[frozenset[str]] = frozenset()
+    matrix_panes: ClassVar[frozenset[str]] = frozenset()
     stylesheet: ClassVar[Path | None] = None
     actions: ClassVar[Sequence[Action]] = ()
     topics: ClassVar[Mapping[str, str]] = {}

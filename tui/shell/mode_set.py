@@ -38,8 +38,8 @@ class ModeSet:
         self.topics |= keys.TOPICS
         groups = list(self.topics)
         self.actions = tuple(sorted(declared, key=lambda action: (groups.index(action.group), action.order)))
-        self.curves = frozenset(pane for mode in self.modes for pane in mode.curves)
-        self.matrices = frozenset(pane for mode in self.modes for pane in mode.matrices)
+        self.animated_panes = frozenset(pane for mode in self.modes for pane in mode.animated_panes)
+        self.matrix_panes = frozenset(pane for mode in self.modes for pane in mode.matrix_panes)
         self._action_owners = {action.name: mode for mode in self.modes for action in mode.actions}
         self._screen_owners = _index("screen", ((name, mode) for mode in self.modes for name in mode.screens))
         self._overlays = _index("overlay", (item for mode in self.modes for item in mode.overlays.items()))
@@ -49,7 +49,7 @@ class ModeSet:
             for key in action.keys:
                 self._by_key.setdefault(key, []).append(action)
         for action in reversed(declared):
-            for key in action.spare:
+            for key in action.fallback_keys:
                 self._by_key.setdefault(key, []).append(action)
         self.tabs = tuple(self._build_tab(action) for action in self.actions if action.group == TAB_GROUP)
 
@@ -57,7 +57,9 @@ class ModeSet:
         """Build the tab of a screen. The tab is also highlighted for those of the mode's screens that have no tab."""
         mode = self._action_owners[action.name]
         with_tab = {other.name for other in mode.actions if other.group == TAB_GROUP}
-        return Tab(action.shown, action.label.lower(), (action.name, *(s for s in mode.screens if s not in with_tab)))
+        return Tab(
+            action.key_label, action.label.lower(), (action.name, *(s for s in mode.screens if s not in with_tab))
+        )
 
     def current(self, ui: UiState) -> Mode[Any]:
         """Return the mode of the current screen."""
@@ -73,9 +75,9 @@ class ModeSet:
     def for_key(self, key: str, ui: UiState) -> Action | None:
         """Return the action that `key` triggers now, if any."""
         scopes = self.current(ui).scopes(ui)
-        return next((action for action in self._by_key.get(key, ()) if action.offered(ui, scopes)), None)
+        return next((action for action in self._by_key.get(key, ()) if action.is_offered(ui, scopes)), None)
 
-    def offered(self, ui: UiState) -> list[Action]:
+    def offered_actions(self, ui: UiState) -> list[Action]:
         """Return every action that some key triggers now."""
         return [action for action in self.actions if any(self.for_key(key, ui) is action for key in action.keys)]
 

@@ -32,9 +32,9 @@ class Motion:
         self._modes = modes
         self._now = now
         self._last_shown: dict[tuple[float, type], tuple[float, View]] = {}
-        self.behind = False
+        self.has_delayed_update = False
 
-    def shown(self, pane: str, view: View) -> View:
+    def view_to_paint(self, pane: str, view: View) -> View:
         """Return the view to paint `pane` from: `view`, or an earlier one while the pane is throttled."""
         period_s = self.period_s(pane, view)
         if not period_s:
@@ -43,18 +43,18 @@ class Motion:
         if last is view:
             return view
         now_s = self._now()
-        if last is None or now_s - since_s >= period_s - TIMER_TOLERANCE_S or self.differ(last, view):
+        if last is None or now_s - since_s >= period_s - TIMER_TOLERANCE_S or self.has_urgent_change(last, view):
             self._last_shown[period_s, type(view)] = now_s, view
             return view
-        self.behind = True
+        self.has_delayed_update = True
         return last
 
     def period_s(self, pane: str, view: View) -> float:
         """Return the minimum time between updates of a pane, or 0 if it is not throttled."""
-        many = pane in self._modes.matrices and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
+        many = pane in self._modes.matrix_panes and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
         return MATRICES_PERIOD_S if many else 0.0
 
-    def differ(self, last: View, view: View) -> bool:
+    def has_urgent_change(self, last: View, view: View) -> bool:
         """Return whether the views differ in a way that must be shown immediately, such as a new log line."""
         log_changed = isinstance(last, ClusterView) and isinstance(view, ClusterView) and last.log is not view.log
         return log_changed or _urgent_parts(last) != _urgent_parts(view)
@@ -64,9 +64,9 @@ class ReducedMotion(Motion):
     """Updates metrics at most four times a second and charts once a second, even while keys are pressed."""
 
     def period_s(self, pane: str, view: View) -> float:
-        return CHARTS_PERIOD_S if pane in self._modes.curves else METRICS_PERIOD_S
+        return CHARTS_PERIOD_S if pane in self._modes.animated_panes else METRICS_PERIOD_S
 
-    def differ(self, last: View, view: View) -> bool:
+    def has_urgent_change(self, last: View, view: View) -> bool:
         return _urgent_parts(last) != _urgent_parts(view)
 
 

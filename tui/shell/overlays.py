@@ -102,7 +102,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self._top = min(self._top, max(0, len(rows) - pane.lines_free))
         foot = self.foot(len(rows) - self._top - pane.lines_free)
         shown = rows[self._top : self._top + pane.lines_free]
-        return pane.show([((" ", ""), *row) for row in shown], self.head(ui), foot, lit=True)
+        return pane.show([((" ", ""), *row) for row in shown], self.head(ui), foot, is_focused=True)
 
     def _copy(self) -> None:
         self._is_copy_pending = self._full_text is None
@@ -112,13 +112,13 @@ class Overlay(CompleteFrames, ModalScreen[str]):
     def on_key(self, event: events.Key) -> None:
         # Textual calls the `on_key` of every class in the MRO, so an override would close the overlay twice.
         # Subclasses override `closing_keys` and `item_keys` instead.
-        if event.key in ("escape", "q", *self.closes()):
+        if event.key in ("escape", "q", *self.closing_keys()):
             event.stop()
             self.dismiss()
         elif event.key in ("y", "Y"):
             event.stop()
             self._copy()
-        elif by := self.turns().get(event.key):
+        elif by := self.item_keys().get(event.key):
             event.stop()
             self._top = 0
             self.post_message(self.Turned(by))
@@ -142,11 +142,11 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             self.dismiss()  # the key may open a prompt on the screen below
             self.app.post_message(ModeScreen.Pressed(event.key, event.character or ""))
 
-    def closes(self) -> tuple[str, ...]:
+    def closing_keys(self) -> tuple[str, ...]:
         """Return further keys that close the overlay, usually the one that opened it."""
         return ()
 
-    def turns(self) -> dict[str, int]:
+    def item_keys(self) -> dict[str, int]:
         """Return the keys that switch to another item, each with its offset."""
         return {}
 

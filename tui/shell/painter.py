@@ -48,7 +48,7 @@ class Painter:
         if not name or width <= 0 or height <= 0:
             return []
         if self._motion is not None:
-            view = self._motion.shown(name, view)
+            view = self._motion.view_to_paint(name, view)
         arguments = (view, ui, width, height)
         if name in self._last:
             (last_view, last_ui, *last_size), rows = self._last[name]

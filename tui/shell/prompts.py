@@ -38,40 +38,40 @@ class CommandLine:
         verb: str,
         *,
         label: Callable[[], str],
-        offers: Callable[[str], Sequence[str]],
-        explained: Callable[[str], tuple[PreviewLine, ...]],
-        give: Callable[[str], None],
+        complete: Callable[[str], Sequence[str]],
+        preview: Callable[[str], tuple[PreviewLine, ...]],
+        run_command: Callable[[str], None],
     ) -> None:
         self._store = store
         self._dashboard = dashboard
         self._verb = verb
         self._label = label
-        self._complete = offers
-        self._preview = explained
-        self._run_command = give
+        self._complete = complete
+        self._preview = preview
+        self._run_command = run_command
 
     def open(self, text: str = "") -> None:
         self._show(Prompt(self._verb, "", text))
 
-    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the open prompt."""
         if key == "enter":
-            self._store.act(r.PromptClosed())
+            self._store.dispatch(r.PromptClosed())
             self._execute_line(prompt.value.strip())
             return
         shell_commands = [word for word in SHELL_COMMANDS if prompt.value and word.startswith(prompt.value)]
         offers = (*self._complete(prompt.value), *shell_commands) if key == "tab" else ()
-        self._store.act(r.PromptKeyTyped(key, character, offers, self._store.ui.past))
+        self._store.dispatch(r.PromptKeyTyped(key, character, offers, self._store.ui.history))
         if (typed := self._store.ui.prompt) is not None:
             self._show(typed)
 
     def _show(self, prompt: Prompt) -> None:
-        self._store.act(r.PromptOpened(replace(prompt, label=self._label(), preview=self._preview(prompt.value))))
+        self._store.dispatch(r.PromptOpened(replace(prompt, label=self._label(), preview=self._preview(prompt.value))))
 
     def _execute_line(self, line: str) -> None:
         """Run a shell command such as `quit` or `help`, or pass the line to the mode."""
         if line in ("q", "quit", "exit"):
-            self._dashboard.leave()
+            self._dashboard.request_quit()
         elif line in ("help", "?", "h"):
             self._dashboard.open("help")
         elif line in ("theme", "themes"):
@@ -79,29 +79,29 @@ class CommandLine:
         elif line in ("copy", "copy row", "copy pane", "copy screen"):
             self._dashboard.copy(line.removeprefix("copy").strip() or "row")
         elif line:
-            self._store.act(r.CommandEntered(line))
+            self._store.dispatch(r.CommandEntered(line))
             self._run_command(line)
 
 
 class PausePrompt:
     """Prompts for the duration of a pause, and passes the resulting command to `submit`."""
 
-    def __init__(self, store: Store, verb: str, ask: Callable[[str], None]) -> None:
+    def __init__(self, store: Store, verb: str, submit: Callable[[str], None]) -> None:
         self._store = store
         self._verb = verb
-        self._submit = ask
+        self._submit = submit
 
     def open(self, targets: str) -> None:
         label = f"pause {targets.replace(',', ' ')} for how long?  1–9 seconds · enter {PAUSE_S_DEFAULT} s · esc cancel"
-        self._store.act(r.PromptOpened(Prompt(self._verb, label, targets)))
+        self._store.dispatch(r.PromptOpened(Prompt(self._verb, label, targets)))
 
-    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Accept a digit as seconds, or enter for the default. Ignore other keys."""
         seconds = int(character) if character in set("123456789") else 0
         if key == "enter":
             seconds = PAUSE_S_DEFAULT
         if seconds:
-            self._store.act(r.PromptClosed())
+            self._store.dispatch(r.PromptClosed())
             self._submit(f"pause {prompt.value} {seconds}s")
 
 
@@ -112,8 +112,8 @@ class FilterLine:
         self._store = store
 
     def open(self) -> None:
-        self._store.act(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(FILTER_HINT))))
+        self._store.dispatch(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(FILTER_HINT))))
 
-    def answer(self, prompt: Prompt, key: str, character: str) -> None:
+    def handle_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the open prompt."""
-        self._store.act(r.PromptClosed() if key == "enter" else r.PromptKeyTyped(key, character))
+        self._store.dispatch(r.PromptClosed() if key == "enter" else r.PromptKeyTyped(key, character))

@@ -29,7 +29,7 @@ class _ButtonSpec(NamedTuple):
 LINES_NEEDED = 18  # terminal height below which the dialog is compact
 
 
-class LeaveScreen(ModalScreen[str]):
+class QuitScreen(ModalScreen[str]):
     """The quit dialog. It is dismissed with "leave", "stay" or the name of a `QuitOption`."""
 
     AUTO_FOCUS = "#stay"

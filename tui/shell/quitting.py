@@ -11,7 +11,7 @@ from typing import Protocol
 from textual.screen import Screen
 
 from tui.shell.controller import Context, QuitOption
-from tui.shell.quit_dialog import LeaveScreen
+from tui.shell.quit_dialog import QuitScreen
 
 
 class Dashboard(Protocol):
@@ -39,9 +39,9 @@ class QuitHandler:
         self._may_exit = None
         at_once = self._at_once or self._is_dialog_open or self._dashboard.lost
         notices = [] if at_once else [controller.quit_notice() for controller in self._dashboard.context.running]
-        if sentences := [notice.sentence for notice in notices if notice.sentence]:
+        if sentences := [notice.warning for notice in notices if notice.warning]:
             self._options = [notice.option for notice in notices if notice.option is not None]
-            dialog = LeaveScreen(sentences, self._options)
+            dialog = QuitScreen(sentences, self._options)
             self._is_dialog_open = True
             self._dashboard.push_screen(dialog, self._handle_choice)
         else:

@@ -22,13 +22,13 @@ class ScreenChosen(msgspec.Struct, frozen=True):
     """Switches to `screen`. If that is already shown, focuses its next pane. `pane_count` is its number of panes."""
 
     screen: str
-    panes: int
+    pane_count: int
 
 
 class PaneChosen(msgspec.Struct, frozen=True):
     """Moves the focus forward by `by` panes, wrapping at `pane_count`. A nonzero `to` selects that pane instead."""
 
-    panes: int
+    pane_count: int
     by: int = 0
     to: int = 0
 
@@ -36,7 +36,7 @@ class PaneChosen(msgspec.Struct, frozen=True):
 class FlagToggled(msgspec.Struct, frozen=True):
     """Toggles "zoom", "presenting" or "armed"."""
 
-    what: str
+    flag: str
 
 
 class KeyPressed(msgspec.Struct, frozen=True):
@@ -63,8 +63,8 @@ class PromptKeyTyped(msgspec.Struct, frozen=True):
 
     key: str
     character: str = ""
-    offers: tuple[str, ...] = ()
-    past: tuple[str, ...] = ()
+    completions: tuple[str, ...] = ()
+    history: tuple[str, ...] = ()
 
 
 class CommandEntered(msgspec.Struct, frozen=True):
@@ -129,24 +129,24 @@ def reduce(ui: UiState, action: Change) -> UiState:
 
 def _screen_chosen(ui: UiState, action: ScreenChosen) -> UiState:
     if action.screen == ui.screen:
-        return _pane_chosen(ui, PaneChosen(action.panes, by=1))
+        return _pane_chosen(ui, PaneChosen(action.pane_count, by=1))
     return replace(ui, screen=action.screen, pane=1, zoom=False, scroll=0, follow=True)
 
 
 def _pane_chosen(ui: UiState, action: PaneChosen) -> UiState:
-    pane = action.to or (ui.pane - 1 + action.by) % max(1, action.panes) + 1
+    pane = action.to or (ui.pane - 1 + action.by) % max(1, action.pane_count) + 1
     return replace(ui, pane=pane, scroll=0, follow=True) if pane != ui.pane else ui
 
 
 def _toggle(ui: UiState, action: FlagToggled) -> UiState:
-    match action.what:
+    match action.flag:
         case "zoom":
             return replace(ui, zoom=not ui.zoom)
         case "presenting":
             return replace(ui, presenting=not ui.presenting, pressed=())
         case "armed":
             return replace(ui, armed=not ui.armed)
-    raise AssertionError(f"unknown UI flag: {action.what}")
+    raise AssertionError(f"unknown UI flag: {action.flag}")
 
 
 def _scrolled(ui: UiState, action: Scrolled) -> UiState:
@@ -158,16 +158,18 @@ def _scrolled(ui: UiState, action: Scrolled) -> UiState:
 def _edit_prompt(ui: UiState, action: PromptKeyTyped) -> UiState:
     if ui.prompt is None:
         return ui
-    prompt = prompt_after_key(ui.prompt, action.key, action.character, offers=action.offers, past=action.past)
-    if prompt.verb == "/":  # the filter applies as the user types
+    prompt = prompt_after_key(
+        ui.prompt, action.key, action.character, completions=action.completions, history=action.history
+    )
+    if prompt.kind == "/":  # the filter applies as the user types
         return replace(ui, prompt=prompt, filter=prompt.value, scroll=0)
     return replace(ui, prompt=prompt)
 
 
 def _remember_command(ui: UiState, action: CommandEntered) -> UiState:
     """Append the line to the history, removing an earlier duplicate."""
-    older = tuple(line for line in ui.past if line != action.line)
-    return replace(ui, past=(*older, action.line)[-HISTORY_MAX:])
+    older = tuple(line for line in ui.history if line != action.line)
+    return replace(ui, history=(*older, action.line)[-HISTORY_MAX:])
 
 
 def _close_topmost(ui: UiState, action: EscapePressed) -> UiState:
@@ -191,7 +193,7 @@ _RULES: dict[type, Callable[[UiState, Any], UiState]] = {
     PromptOpened: lambda ui, action: replace(ui, prompt=action.prompt),
     PromptKeyTyped: _edit_prompt,
     CommandEntered: _remember_command,
-    FilterChanged: lambda ui, action: replace(ui, filter=action.text),
+    FilterChanged: lambda ui, action: replace(ui, filter=action.command),
     PromptClosed: lambda ui, action: replace(ui, prompt=None),
     EscapePressed: _close_topmost,
 }

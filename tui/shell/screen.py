@@ -47,7 +47,7 @@ class ModeScreen(CompleteFrames):
     PANES: ClassVar[tuple[Pane, ...]] = ()
     # The functions that fill the title bar, the summary bar and the narration, by their names in `Mode.panes`.
     TITLE = ""
-    PULSE = ""
+    SUMMARY = ""
     NARRATOR = ""
     VIEW: ClassVar[type[ModeView] | None] = None  # what its panes receive; None: the cluster view
     WIDE_ONLY: ClassVar[frozenset[str]] = frozenset()
@@ -74,21 +74,21 @@ class ModeScreen(CompleteFrames):
     # ---- widgets ----------------------------------------------------------------------------------------------------
 
     def compose(self) -> ComposeResult:
-        yield self._pane("title")
-        yield self._pane("pulse")
+        yield self._create_bar("title")
+        yield self._create_bar("pulse")
         with Vertical(id="body"):
             yield from self.body()
-        yield self._pane("timeline")
-        yield self._pane("narrator")
-        yield self._pane("status")
-        yield self._pane("keys")
-        yield self._pane("card")  # the "terminal too small" notice
+        yield self._create_bar("timeline")
+        yield self._create_bar("narrator")
+        yield self._create_bar("status")
+        yield self._create_bar("keys")
+        yield self._create_bar("card")  # the "terminal too small" notice
 
     def body(self) -> ComposeResult:
         """Yield the panes in their containers."""
         raise NotImplementedError
 
-    def _pane(self, name: str) -> RowPane:
+    def _create_bar(self, name: str) -> RowPane:
         return RowPane(name, self._sheet)
 
     def framed(self, name: str, classes: str = "") -> RowPane:
@@ -125,7 +125,7 @@ class ModeScreen(CompleteFrames):
         self.set_class(width >= WIDE_SIZE[0] and height >= WIDE_SIZE[1], "-wide", update=False)
         self.set_class(ui.mode == "REPLAY" and self.VIEW is None, "-replay", update=False)
         self.app.set_class(ui.presenting, "-presents")  # on the app, so that toasts over dialogs clear the narration
-        self._bar("narrator").frame(ui.presenting)
+        self._find_widget("narrator").frame(ui.presenting)
         for pane in self.query(RowPane):
             pane.plain = ui.ascii
         alone = ui.zoom or ui.presenting or not single
@@ -152,12 +152,12 @@ class ModeScreen(CompleteFrames):
             return 0
         self.update_layout(ui, self.item_count(view))
         if self.has_class("-tiny"):
-            return self._bar("card").show(_too_small_rows(*self.size))
+            return self._find_widget("card").show(_too_small_rows(*self.size))
         self._fit_preview(ui)
-        changed = self._frame_rows(view, ui, position)
+        changed = self._paint_bars(view, ui, position)
         panes = self.shown_panes()
         for index, pane in enumerate(panes):
-            widget = self._bar(pane.name)
+            widget = self._find_widget(pane.name)
             if not widget.display or not widget.size.width:
                 continue
             lit = (ui.pane - 1) % len(panes) == index
@@ -180,7 +180,7 @@ class ModeScreen(CompleteFrames):
             lines = max(self._preview_lines, wanted if wanted > PREVIEW_LINES_DEFAULT else 0)
         if lines != self._preview_lines:
             self._preview_lines = lines
-            self._bar("narrator").styles.min_height = lines
+            self._find_widget("narrator").styles.min_height = lines
             self.lay_out_now()
 
     def item_count(self, view: View) -> int:
@@ -202,14 +202,14 @@ class ModeScreen(CompleteFrames):
             return (("z ", "key"), ("all panes", "dim"))
         return (("tab ", "key"), ("next pane", "dim")) if panes > 1 else ()
 
-    def _frame_rows(self, view: View, ui: UiState, position: Position | None) -> int:
+    def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
         """Paint the bars around the panes, and return the number of changed lines."""
         changed = 0
-        for name, selector in (("title", self.TITLE), ("pulse", self.PULSE)):
-            bar = self._bar(name)
+        for name, selector in (("title", self.TITLE), ("pulse", self.SUMMARY)):
+            bar = self._find_widget(name)
             changed += bar.show(self._painter.rows(selector, view, ui, bar.cells, bar.lines_free))
-        narrator = self._bar("narrator")
-        status = self._bar("status")
+        narrator = self._find_widget("narrator")
+        status = self._find_widget("status")
         if ui.prompt is not None:
             rows = prompt_rows(ui.prompt, narrator.cells, narrator.lines_free + 1)
             rows += [()] * (narrator.lines_free + 1 - len(rows))
@@ -217,10 +217,10 @@ class ModeScreen(CompleteFrames):
         else:
             changed += narrator.show(self._painter.rows(self.NARRATOR, view, ui, narrator.cells, narrator.lines_free))
             changed += status.show(self._status(view, ui, position, status.cells))
-        keys = self._bar("keys")
+        keys = self._find_widget("keys")
         changed += keys.show(key_rows(self._painter.modes, ui, keys.cells))
         if position is not None:
-            timeline = self._bar("timeline")
+            timeline = self._find_widget("timeline")
             changed += timeline.show(timeline_rows(position, ui, timeline.cells))
         return changed
 
@@ -229,7 +229,7 @@ class ModeScreen(CompleteFrames):
             return chapter_rows(position, ui, width)
         return pressed_rows(ui, width) if ui.presenting else self.status(view, ui, width)
 
-    def _bar(self, name: str) -> RowPane:
+    def _find_widget(self, name: str) -> RowPane:
         return self.query_one(f"#{name}", RowPane)
 
     # ---- input ------------------------------------------------------------------------------------------------------

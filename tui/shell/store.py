@@ -45,26 +45,26 @@ class CommandResponse(msgspec.Struct, frozen=True):
         informative: Whether the response is worth showing even on success, as for a read.
     """
 
-    text: str
+    command: str
     ok: bool
-    answer: str
+    message: str
     undoable: bool
-    asked: bool
+    informative: bool
 
     @property
     def line(self) -> str:
         """The command, followed by its response if the command failed or the response is informative."""
-        return f"{self.text}: {self.answer}" if self.answer and (self.asked or not self.ok) else self.text
+        return f"{self.command}: {self.message}" if self.message and (self.informative or not self.ok) else self.command
 
 
 class Store:
     """Holds the dashboard's state and notifies listeners of every change."""
 
-    def __init__(self, view: ClusterView, ui: UiState, seat: str = "") -> None:
+    def __init__(self, view: ClusterView, ui: UiState, client_name: str = "") -> None:
         self.view = view
         self.ui = ui
-        self.seat = seat
-        self.counting = False  # whether the last change affected only counters
+        self.client_name = client_name
+        self.only_counters_changed = False  # whether the last change affected only counters
         self._mode_views: dict[type[ModeView], ModeView] = {}
         self._pending_commands: dict[int, str] = {}
         self._reconcilers: list[Reconciler] = []
@@ -89,7 +89,7 @@ class Store:
         """Pass every batch of events to `listener`."""
         self._event_listeners.append(listener)
 
-    def act(self, action: Change) -> None:
+    def dispatch(self, action: Change) -> None:
         """Apply a change from user input to the UI state."""
         ui = self._reconcile(reduce(self.ui, action))
         if ui is not self.ui:
@@ -107,7 +107,7 @@ class Store:
             if isinstance(event, CommandDone) and self._is_own_command(event)
         ]
         for answer in responses:
-            self.ui = replace(self.ui, last=StatusText(answer.line, failed=not answer.ok))
+            self.ui = replace(self.ui, status=StatusText(answer.line, failed=not answer.ok))
         self.ui = self._reconcile(self.ui)
         self._notify_listeners(counting=all(isinstance(event, COUNTERS) for event in batch))
         return responses
@@ -125,7 +125,7 @@ class Store:
         self.ui = self._reconcile(ui or self.ui)
         self._notify_listeners()
 
-    def note(self, **fields: object) -> None:
+    def set_ui_fields(self, **fields: object) -> None:
         """Set fields of the UI state directly, such as the replay speed or the status text."""
         ui = replace(self.ui, **fields)
         if ui != self.ui:
@@ -134,13 +134,13 @@ class Store:
 
     def track_command(self, request: int, text: str) -> None:
         """Record a sent command, so that its response can be matched by `request`."""
-        self.note(newcomer=False)
+        self.set_ui_fields(is_new_user=False)
         self._pending_commands[request] = text
         while len(self._pending_commands) > UNANSWERED_COMMANDS_MAX:
             del self._pending_commands[next(iter(self._pending_commands))]
 
     def _is_own_command(self, event: CommandDone) -> bool:
-        return event.request in self._pending_commands and (not self.seat or event.seat == self.seat)
+        return event.request in self._pending_commands and (not self.client_name or event.seat == self.client_name)
 
     def _build_response(self, event: CommandDone) -> CommandResponse:
         text = self._pending_commands.pop(event.request)
@@ -156,6 +156,6 @@ class Store:
         return ui
 
     def _notify_listeners(self, *, counting: bool = False) -> None:
-        self.counting = counting
+        self.only_counters_changed = counting
         for listener in self._listeners:
             listener()

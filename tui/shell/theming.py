@@ -16,7 +16,7 @@ from textual.theme import Theme
 from tui.shell.config import AUTO, Config, save_choice
 from tui.shell.theme_picker import ThemesScreen
 from tui.terminal.stylesheet import CachedStylesheet
-from tui.widgets.themes import FAULTLINE, PAPER, THEMES, theme_named
+from tui.widgets.themes import FAULTLINE, PAPER, THEMES, find_theme
 
 
 class Dashboard(Protocol):
@@ -29,7 +29,7 @@ class Dashboard(Protocol):
     def available_themes(self) -> dict[str, Theme]: ...
     def register_theme(self, theme: Theme) -> None: ...
     def get_css_variables(self) -> dict[str, str]: ...
-    def say(self, text: str) -> None: ...
+    def show_toast(self, text: str) -> None: ...
     def push_screen(self, screen: Screen[str], callback: Callable[[str | None], None]) -> object: ...
 
 
@@ -46,7 +46,7 @@ class ThemeManager:
         self._theme_for_background = FAULTLINE.name
         for own in THEMES:
             dashboard.register_theme(own)
-        self._selected = theme_named(wanted or FAULTLINE.name, {*dashboard.available_themes, AUTO})
+        self._selected = find_theme(wanted or FAULTLINE.name, {*dashboard.available_themes, AUTO})
         self._apply_theme(self._selected)
         dashboard.stylesheet = CachedStylesheet(dashboard.get_css_variables())
 
@@ -69,4 +69,4 @@ class ThemeManager:
     def _save_theme(self, name: str | None) -> None:
         if name:
             self._selected = name
-            self._dashboard.say(save_choice(self._config, self._state_dir, "theme", name))
+            self._dashboard.show_toast(save_choice(self._config, self._state_dir, "theme", name))

@@ -48,6 +48,6 @@ def changed_lines(
         left, top = visible[pane][0].offset
         lines += [
             (left, y, text)
-            for y, text in zip(on_screen, pane.written([y - top for y in on_screen], console), strict=True)
+            for y, text in zip(on_screen, pane.render_escaped([y - top for y in on_screen], console), strict=True)
         ]
     return ChangedLines(lines)

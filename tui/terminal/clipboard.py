@@ -26,8 +26,8 @@ COMMAND_TIMEOUT_S = 3.0
 class Dashboard(Protocol):
     """The parts of the app that the clipboard uses."""
 
-    def say(self, text: str, *, bad: bool = False) -> None: ...
-    def begin(self, work: Coroutine[Any, Any, None], name: str, /) -> None: ...
+    def show_toast(self, text: str, *, bad: bool = False) -> None: ...
+    def run_in_background(self, work: Coroutine[Any, Any, None], name: str, /) -> None: ...
     def copy_to_clipboard(self, text: str) -> None: ...
 
 
@@ -43,10 +43,10 @@ class Clipboard:
         """Copy the text and report the result. Escape control characters, since it may be pasted into a terminal."""
         text = escape_controls(text)
         if not text.strip():
-            self._dashboard.say("nothing to copy", bad=True)
+            self._dashboard.show_toast("nothing to copy", bad=True)
             return
         if self._command is not None:
-            self._dashboard.begin(self._send_to_clipboard_command(self._command, text), "copy")
+            self._dashboard.run_in_background(self._send_to_clipboard_command(self._command, text), "copy")
             return
         fits = len(base64.b64encode(text.encode(errors="replace"))) <= CLIPBOARD_BYTES_MAX
         saved_path = self._save_copy(text)
@@ -54,9 +54,9 @@ class Clipboard:
         if fits:
             self._dashboard.copy_to_clipboard(text)
             # OSC 52 has no reply, and some terminals ignore it.
-            self._dashboard.say(f"sent {describe_length(text)} to the terminal's clipboard (unconfirmed){saved}")
+            self._dashboard.show_toast(f"sent {describe_length(text)} to the terminal's clipboard (unconfirmed){saved}")
         else:
-            self._dashboard.say(
+            self._dashboard.show_toast(
                 f"cannot copy {describe_length(text)}: too large for the terminal's clipboard{saved}",
                 bad=not saved_path,
             )
@@ -71,7 +71,7 @@ class Clipboard:
             failure = str(error)
         if failure:
             raise EnvironmentFailed(f"clipboard command {command!r} failed: {failure}{saved}")
-        self._dashboard.say(f"copied {describe_length(text)}{saved}")
+        self._dashboard.show_toast(f"copied {describe_length(text)}{saved}")
 
     def _save_copy(self, text: str) -> str:
         """Write the text to a file. Return the path for display, or "" if no file was written."""

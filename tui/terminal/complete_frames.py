@@ -32,7 +32,7 @@ class CompleteFrames(Screen[Any]):
     @property
     def is_complete(self) -> bool:
         """Whether every visible pane has rows for its current size."""
-        return all(pane.fits or not pane.region.area for pane in self.panes)
+        return all(pane.is_up_to_date or not pane.region.area for pane in self.panes)
 
     def _compositor_refresh(self) -> None:
         if self.is_current and not self.is_complete:

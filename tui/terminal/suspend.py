@@ -29,7 +29,7 @@ class Dashboard(Protocol):
     @property
     def is_headless(self) -> bool: ...
     def set_timer(self, delay: float, callback: Callable[[], None]) -> Timer: ...
-    def say(self, text: str, *, bad: bool = False) -> None: ...
+    def show_toast(self, text: str, *, bad: bool = False) -> None: ...
     def refresh(self, *, layout: bool) -> object: ...
 
 
@@ -58,7 +58,9 @@ class Suspender:
         if self._is_suspended:
             return
         if self._dashboard.is_headless or not has_job_control():
-            self._dashboard.say("cannot suspend: the dashboard was not started from a shell with job control", bad=True)
+            self._dashboard.show_toast(
+                "cannot suspend: the dashboard was not started from a shell with job control", bad=True
+            )
             return
         self._is_suspended = True
         if isinstance(self._session, LiveSession):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import wrapped
+from tui.widgets.drawing.spans import wrap_to_rows
 
 ROWS_MAX = 2
 ROWS_MAX_PRESENTING = 4
@@ -14,7 +14,7 @@ ROWS_MAX_PRESENTING = 4
 def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
     """Wrap `text` into two rows, or four bold rows in presentation mode. Drop the last statements if needed."""
     lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
-    return wrapped(
+    return wrap_to_rows(
         _statements_that_fit(text, width, lines_max),
         width - 1,
         f"{style}+bold" if ui.presenting else style,
@@ -29,6 +29,6 @@ def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
     for kept in range(len(statements), 0, -1):
         prefix = " ".join(statements[:kept])
         prefix = f"{prefix[:-1]}." if prefix.endswith(";") else prefix
-        if len(wrapped(prefix, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
+        if len(wrap_to_rows(prefix, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
             return prefix
     return text

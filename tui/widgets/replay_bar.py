@@ -61,13 +61,13 @@ def _marks(
     }
     # Of simultaneous marks, the chapter (the cause) sorts before the leader change.
     marks = [
-        (begins.at_us, 0, harm if begins.harm else chapter, "bad" if begins.harm else "title")
+        (begins.at_us, 0, harm if begins.is_violation else chapter, "bad" if begins.is_violation else "title")
         for begins in outline.chapters[1:]
     ]
     marks = [mark for mark in marks if hits is None or mark[2] == harm]
     marks += [
         (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, no_leader_glyph, "bad")
-        for led in outline.led
+        for led in outline.leader_spans
     ]
     for at_us, _, glyph, style in sorted(marks):
         start = _column(at_us, length_us, cells)
@@ -76,7 +76,7 @@ def _marks(
         )
         if free is not None:
             marked[free] = (glyph, style)
-    for led, after in pairwise((*outline.led, None)):
+    for led, after in pairwise((*outline.leader_spans, None)):
         if led is not None and not led.term:
             until_us = after.at_us if after is not None else length_us
             for cell in range(_column(led.at_us, length_us, cells), _column(until_us, length_us, cells)):
@@ -95,25 +95,28 @@ def chapter_rows(position: Position, ui: UiState, width: int) -> list[Row]:
     spans: list[Span] = [(f" {position.chapter} of {len(chapters)}  ", "key")]
     if ui.filter:
         spans += [("filter ", "dim"), (ui.filter, "accent"), (_hit_count_text(position.hits), "dim"), ("  ", "")]
-    if ui.last:
-        return [clip((*spans, (ui.last.text, "text")), width)]
-    current_statements = chapters[position.chapter - 1].said if position.chapter else ()
+    if ui.status:
+        return [clip((*spans, (ui.status.text, "text")), width)]
+    current_statements = chapters[position.chapter - 1].descriptions if position.chapter else ()
     spans.append(
         (_join_fitting(current_statements, width - width_of(spans)) or "; ".join(current_statements[:1]), "text")
     )
     free_cells = width - width_of(spans) - width_of(_NEXT)
-    if position.outline.calm:
+    if position.outline.is_uneventful:
         spans.append(("   no faults were injected", "dim"))
-    elif position.chapter < len(chapters) and (following := _join_fitting(chapters[position.chapter].said, free_cells)):
+    elif position.chapter < len(chapters) and (
+        following := _join_fitting(chapters[position.chapter].descriptions, free_cells)
+    ):
         spans += [*_NEXT, (following, "dim")]
     return [clip(spans, width)]
 
 
 def _hit_count_text(hits: SearchMatches | None) -> str:
     """Describe how many lines of the whole recording match the filter."""
-    if hits is None or not (hits.lines or hits.whole):
+    if hits is None or not (hits.count or hits.is_complete):
         return ""
-    return f", {count(hits.lines, 'match', 'matches') if hits.lines else 'no matches'}{'' if hits.whole else ' so far'}"
+    matches = count(hits.count, "match", "matches") if hits.count else "no matches"
+    return f", {matches}{'' if hits.is_complete else ' so far'}"
 
 
 def _join_fitting(statements: Sequence[str], free_cells: int) -> str:

@@ -106,7 +106,7 @@ class RowPane(Widget):
             self.refresh()
 
     @property
-    def fits(self) -> bool:
+    def is_up_to_date(self) -> bool:
         """Whether the rows were computed for the current size."""
         return self._shown_size == self.outer_size
 
@@ -115,16 +115,16 @@ class RowPane(Widget):
         self._theme_styles = sheet
         self.refresh()
 
-    def show(self, rows: Sequence[Row], head: Row = BLANK, foot: Row = BLANK, lit: bool = False) -> int:
+    def show(self, rows: Sequence[Row], head: Row = BLANK, foot: Row = BLANK, is_focused: bool = False) -> int:
         """Replace the pane's rows, and return the number of changed lines.
 
-        `head` and `foot` go into the top and bottom border. `lit` highlights the border of the focused pane.
+        `head` and `foot` go into the top and bottom border. `is_focused` highlights the border of the focused pane.
         """
         if self._drag_start is not None and self._selection is not None:
             return 0  # keep the content still during a mouse selection
         self._shown_size = self.outer_size
         kept = list(rows[: self.lines_free])
-        lines = list(map(_legible, kept)) if not self.framed else self._in_frame(kept, head, foot, lit)
+        lines = list(map(_legible, kept)) if not self.framed else self._in_frame(kept, head, foot, is_focused)
         width = self.outer_size.width
         old = self._rows
         self._rows = lines
@@ -189,7 +189,7 @@ class RowPane(Widget):
         """Return Textual's line filters, without the ANSI conversion: all theme colours are already RGB."""
         return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor)]
 
-    def written(self, lines: Collection[int], console: Console) -> list[str]:
+    def render_escaped(self, lines: Collection[int], console: Console) -> list[str]:
         """Render whole lines with escape sequences. Rows inside a border usually need no intermediate strip."""
         if not self.framed or self.plain or self._selection is not None or self._colour_filters():
             return [strip.render(console) for strip in self.strips(lines)]
@@ -201,7 +201,7 @@ class RowPane(Widget):
             row = self._rows[y]
             text = self._escaped_rows.get(row)
             if text is None:
-                text = self._escaped_rows[row] = self._theme_styles.written(row, console)
+                text = self._escaped_rows[row] = self._theme_styles.render_escaped(row, console)
             texts.append(text)
         return texts
 
@@ -230,7 +230,7 @@ class RowPane(Widget):
         rows = ["".join(text for text, _ in row) for row in self._rows]
         return [_ascii(row) for row in rows] if self.plain else rows
 
-    def chosen_cell(self) -> Offset | None:
+    def cursor_position(self) -> Offset | None:
         """Return the screen position of the caret or of the selected row, if there is one."""
         for y, row in enumerate(self._rows):
             x = 0

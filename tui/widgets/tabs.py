@@ -5,13 +5,13 @@ from __future__ import annotations
 from tui.state import Span, UiState
 
 # Minimum title bar widths, in cells, for a label on every tab and for wider spacing.
-LABELLED_FROM = 120
+LABELLED_WIDTH_MIN = 120
 _SPACED_WIDTH_MIN = 160
 
 
 def tab_spans(ui: UiState, width: int = 0) -> list[Span]:
     """Return the tabs for a title bar of `width` cells. In a narrow one, only the current tab has a label."""
-    labelled = width >= LABELLED_FROM
+    labelled = width >= LABELLED_WIDTH_MIN
     spans: list[Span] = []
     for digit, label, names in ui.tabs:
         if ui.screen in names:

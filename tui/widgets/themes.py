@@ -165,12 +165,12 @@ class ThemeStyles:
         """Return the style of a span. A blank cursor span gets the base style, or it would stripe every table."""
         return self.base if name == "cursor" and text.isspace() else self.style(name)
 
-    def written(self, row: Row, console: Console) -> str:
+    def render_escaped(self, row: Row, console: Console) -> str:
         """Render a row with escape sequences."""
         colours = console._color_system or ColorSystem.TRUECOLOR
         return "".join([Strip.render_style(self.style_of(text, name), text, colours) for text, name in row])
 
-    def known(self, name: str) -> bool:
+    def is_defined(self, name: str) -> bool:
         """Return whether every part of a style name is defined."""
         return all(not part or part in self._names or _suspicion_levels(part) is not None for part in name.split("+"))
 
@@ -232,7 +232,7 @@ class ThemeStyles:
         return {**plain, **{name: f"bold {hue}" if name in _BOLD else hue for name, hue in theme_hues.items()}}
 
 
-def theme_named(text: str, known: Collection[str]) -> str:
+def find_theme(text: str, known: Collection[str]) -> str:
     """Return the name in `known` that `text` spells, such as `Deuteranopia`. Raise `UsageError` if there is none."""
     found = match_name(text, known)
     if found is None:

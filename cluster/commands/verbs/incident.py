@@ -21,17 +21,17 @@ _FIELD = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 
 
 class ResponseCommand(BaseCommand, frozen=True):
-    """A fault on the responses to the next `hits` calls from `caller` to `called`. The calls still take effect.
+    """A fault on the responses to the next `hits` calls from `caller` to `callee`. The calls still take effect.
 
     If `field` is set, only calls in which it has one of `values` match, and `hits` applies to each value.
     """
 
     caller: str
-    called: str
+    callee: str
 
     @property
     def link(self) -> str:
-        return f"{self.caller} > {self.called}"
+        return f"{self.caller} > {self.callee}"
 
 
 class DropResponse(ResponseCommand, frozen=True):
@@ -45,7 +45,7 @@ class DropResponse(ResponseCommand, frozen=True):
         return f"drop-response {self.link}{_format_call_filter(self)}"
 
     def predicted_effect(self) -> str:
-        return f"{self.called} handles {_describe_calls(self)}, but no response arrives."
+        return f"{self.callee} handles {_describe_calls(self)}, but no response arrives."
 
 
 class HoldResponse(ResponseCommand, frozen=True):
@@ -61,7 +61,7 @@ class HoldResponse(ResponseCommand, frozen=True):
 
     def predicted_effect(self) -> str:
         delay = write_duration(self.hold_us)
-        return f"{self.called} handles {_describe_calls(self)}, but responds {delay} late."
+        return f"{self.callee} handles {_describe_calls(self)}, but responds {delay} late."
 
 
 class Arm(BaseCommand, frozen=True):
@@ -130,7 +130,7 @@ def _caller_and_called(line: Line) -> tuple[str, str]:
 
 
 def _one_process(line: Line) -> str:
-    word = line.take(line.dialect.one)
+    word = line.take(line.dialect.target_noun)
     atoms = parse_target_list(line, word)
     if len(atoms) > 1:
         raise invalid_word(word, "one process on each side of '>'")

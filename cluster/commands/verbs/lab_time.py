@@ -29,12 +29,12 @@ class Thaw(BaseCommand, frozen=True):
 
 
 class RunTo(BaseCommand, frozen=True):
-    """Runs the lab until the event `moment` ("role leader": a leader is elected), then freezes it."""
+    """Runs the lab until the event `event` ("role leader": a leader is elected), then freezes it."""
 
-    moment: str
+    event: str
 
     def canonical(self) -> str:
-        return f"to {self.moment}"
+        return f"to {self.event}"
 
 
 class Pace(BaseCommand, frozen=True):

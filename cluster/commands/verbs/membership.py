@@ -86,7 +86,7 @@ def _remove(line: Line) -> Remove:
 
 
 def _replace(line: Line) -> Replace:
-    old = parse_target_list(line, line.take(line.dialect.one))
+    old = parse_target_list(line, line.take(line.dialect.target_noun))
     if line.words and line.words[0].key in ("with", "by"):
         line.words.pop(0)
     new = _nodes(line)

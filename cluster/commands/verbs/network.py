@@ -37,7 +37,7 @@ _SIDES_MAX = 16
 _BYTES_PER_S_MAX = 10_000_000_000
 
 
-class Cut(BaseCommand, frozen=True, kw_only=True):
+class Partition(BaseCommand, frozen=True, kw_only=True):
     """A partition into `sides`. With `one_way` there are two, and only messages from the first to the second are lost.
 
     A node on no side stays connected to all of them. The target `rest` puts such nodes on a side.
@@ -85,7 +85,7 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
         return True
 
 
-class CutShape(BaseCommand, frozen=True, kw_only=True):
+class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
     """A partition with a predefined topology.
 
     In a `ring`, each voter reaches just enough neighbors for a majority of its own. A `bridge` is two halves and one
@@ -158,13 +158,13 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
         return _links_touching(links.source, roster.nodes)
 
     @property
-    def which(self) -> str:
+    def links_text(self) -> str:
         """The links in command syntax, such as `n1 > n2`."""
         source = format_targets(self.links.source)
         return f"{source} > {format_targets(self.links.target)}" if self.links.target else source
 
 
-class Slow(LinkCommand, frozen=True, kw_only=True):
+class Latency(LinkCommand, frozen=True, kw_only=True):
     """Delays each message on the links by `delay_us`, plus or minus up to `jitter_us`."""
 
     delay_us: Micros
@@ -173,10 +173,10 @@ class Slow(LinkCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         jitter = f" ±{write_duration(self.jitter_us)}" if self.jitter_us else ""
-        return f"slow {self.which} {write_duration(self.delay_us)}{jitter}{duration_suffix(self.for_us)}"
+        return f"slow {self.links_text} {write_duration(self.delay_us)}{jitter}{duration_suffix(self.for_us)}"
 
 
-class Spoil(LinkCommand, frozen=True, kw_only=True):
+class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
     """Drops ("loss"), duplicates ("dup") or reorders ("reorder") each message with probability `chance`."""
 
     verb: str
@@ -184,7 +184,7 @@ class Spoil(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"{self.verb} {self.which} {write_percent(self.chance)}{duration_suffix(self.for_us)}"
+        return f"{self.verb} {self.links_text} {write_percent(self.chance)}{duration_suffix(self.for_us)}"
 
     @property
     def cuts(self) -> bool:
@@ -198,7 +198,7 @@ class Throttle(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"throttle {self.which} {write_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
+        return f"throttle {self.links_text} {write_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
 
 
 def _without_rest(targets: Targets) -> Targets:
@@ -239,12 +239,14 @@ def blocked_links_of_shape(shape: str, voters: tuple[NodeId, ...], others: tuple
 # ---- parsing -------------------------------------------------------------------------------------------------------
 
 
-def _cut(line: Line) -> Cut | CutShape:
+def _cut(line: Line) -> Partition | ShapedPartition:
     if len(line.words) == 1 and line.words[0].key in PARTITION_SHAPES:
-        return CutShape(shape=line.words[0].key, for_us=line.for_us)
+        return ShapedPartition(shape=line.words[0].key, for_us=line.for_us)
     if line.words and line.words[0].text not in ("|", ">") and not starts_with_target(line, line.words[0]):
         raise invalid_word(
-            line.words[0], f"{line.dialect.either}, 'ring' or 'bridge'", (*line.dialect.known, *PARTITION_SHAPES)
+            line.words[0],
+            f"{line.dialect.target_noun_in_list}, 'ring' or 'bridge'",
+            (*line.dialect.suggested_targets, *PARTITION_SHAPES),
         )
     sides = [take_targets(line)]
     separator = line.take("'|' (two sides) or '>' (one way)")
@@ -259,14 +261,14 @@ def _cut(line: Line) -> Cut | CutShape:
     line.end()
     if len(sides) > _SIDES_MAX:
         raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
-    return Cut(sides=tuple(sides), one_way=separator.text == ">", for_us=line.for_us)
+    return Partition(sides=tuple(sides), one_way=separator.text == ">", for_us=line.for_us)
 
 
 def _isolate(line: Line) -> Isolate:
     return line.end_with(Isolate(targets=take_targets(line), for_us=line.for_us))
 
 
-def _slow(line: Line) -> Slow:
+def _slow(line: Line) -> Latency:
     links = take_links(line)
     delay_us = parse_duration_word(line.take("a delay such as 80ms"), "a delay such as 80ms")
     jitter_us = 0
@@ -277,10 +279,10 @@ def _slow(line: Line) -> Slow:
         if jitter is None or jitter > delay_us:
             raise invalid_word(word, "a jitter such as ±20ms (no larger than the delay)")
         jitter_us = jitter
-    return line.end_with(Slow(links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us))
+    return line.end_with(Latency(links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us))
 
 
-def _spoil(line: Line) -> Spoil:
+def _spoil(line: Line) -> RandomLinkFault:
     links = take_links(line)
     word = line.take("a percentage such as 20%")
     chance = read_percent(word.text)
@@ -289,7 +291,7 @@ def _spoil(line: Line) -> Spoil:
         if fraction is not None and 0 < fraction < 1:
             raise invalid_word(word, f"a percentage such as 20% (write {write_percent(fraction)} or {word.text}%)")
         raise invalid_quantity(word, "a percentage between 0% and 100%, such as 20%", "%")
-    return line.end_with(Spoil(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
+    return line.end_with(RandomLinkFault(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
 
 
 def _throttle(line: Line) -> Throttle:

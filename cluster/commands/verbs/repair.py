@@ -62,7 +62,7 @@ def _heal(line: Line) -> Heal:
     if not line.words:
         return Heal(ids=tuple(ids))
     if not starts_with_target(line, line.words[0]):
-        raise invalid_word(line.words[0], f"a fault ID, {line.dialect.one}", line.dialect.known)
+        raise invalid_word(line.words[0], f"a fault ID, {line.dialect.target_noun}", line.dialect.suggested_targets)
     return line.end_with(Heal(ids=tuple(ids), targets=take_targets(line)))
 
 

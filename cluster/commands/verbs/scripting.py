@@ -52,13 +52,13 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
     """Asserts that a condition becomes true within `within_us`, or stays true for `for_us`.
 
     Attributes:
-        what: One of the node states if there are `targets`, otherwise "leader" or "writes".
-        absent: Negates the condition. With targets, none of them may be in the state.
+        condition: One of the node states if there are `targets`, otherwise "leader" or "writes".
+        is_negated: Negates the condition. With targets, none of them may be in the state.
     """
 
-    what: str
+    condition: str
     targets: Targets = ()
-    absent: bool = False
+    is_negated: bool = False
     within_us: Micros = 0
     for_us: Micros = 0
 
@@ -70,8 +70,8 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
     def condition_text(self) -> str:
         """The condition without its duration, such as `no leader` or `n3 not up`."""
         if self.targets:
-            return f"{format_targets(self.targets)} {'not ' if self.absent else ''}{self.what}"
-        return f"{'no ' if self.absent else ''}{self.what}"
+            return f"{format_targets(self.targets)} {'not ' if self.is_negated else ''}{self.condition}"
+        return f"{'no ' if self.is_negated else ''}{self.condition}"
 
     def expressions(self) -> tuple[Targets, ...]:
         return (self.targets,)
@@ -80,7 +80,7 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, targets=resolve(self.targets, roster)) if self.targets else self
 
     @property
-    def lasts_us(self) -> Micros:
+    def window_us(self) -> Micros:
         """The longest time until the result is known."""
         return self.within_us or self.for_us
 
@@ -128,7 +128,7 @@ def _expect(line: Line) -> Expect:
         condition, targets, absent = _parse_node_state(line)
     within_us, for_us = _parse_time_limit(line)
     line.end()
-    return Expect(what=condition, targets=targets, absent=absent, within_us=within_us, for_us=for_us)
+    return Expect(condition=condition, targets=targets, is_negated=absent, within_us=within_us, for_us=for_us)
 
 
 def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:

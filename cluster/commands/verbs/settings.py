@@ -13,14 +13,14 @@ from cluster.commands.verb import Verb
 from cluster.core.errors import UsageError
 
 
-class SetToggle(BaseCommand, frozen=True):
+class SetSetting(BaseCommand, frozen=True):
     """Changes a setting. In a lab, each node applies it when it next starts."""
 
-    toggle: str
+    setting: str
     value: str
 
     def canonical(self) -> str:
-        return f"set {self.toggle} {self.value}"
+        return f"set {self.setting} {self.value}"
 
 
 class Tune(BaseCommand, frozen=True):
@@ -46,10 +46,10 @@ def _tune(line: Line) -> Tune:
     return Tune(tuple(changes.items()))
 
 
-def _set(line: Line) -> SetToggle:
+def _set(line: Line) -> SetSetting:
     setting = line.take("a setting")
     value = line.take("a value")
-    return line.end_with(SetToggle(*line.dialect.check_setting(setting, value)))
+    return line.end_with(SetSetting(*line.dialect.check_setting(setting, value)))
 
 
 VERBS = (

@@ -36,7 +36,7 @@ class ExpectationCheck:
 
     def __init__(self, expect: Expect, roster: Roster, began_us: Micros) -> None:
         self.began_us = began_us
-        self.deadline_us = began_us + expect.lasts_us
+        self.deadline_us = began_us + expect.window_us
         self.last_write_us: Micros | None = None
         self._first_write_us: Micros | None = None
         self._past_stall = ""  # describes the first long gap that a later write ended
@@ -74,7 +74,7 @@ class ExpectationCheck:
             now_us = min(max(now_us, self.began_us), self.deadline_us)
             evidence = (
                 self._find_write_evidence(now_us)
-                if self.expect.what == "writes"
+                if self.expect.condition == "writes"
                 else self._find_state_evidence(view, now_us)
             )
             if evidence:
@@ -92,7 +92,7 @@ class ExpectationCheck:
 
     def describe_state(self, view: ClusterView, now_us: Micros) -> str:
         """Describe what is observed at `now_us`, for example `after 2.0 s n3 is down`."""
-        if self.expect.what != "writes":
+        if self.expect.condition != "writes":
             evidence = _describe_nodes(self.expect, view)
         else:
             evidence = "no write was acknowledged" if self.last_write_us is None else "writes were still acknowledged"
@@ -105,7 +105,7 @@ class ExpectationCheck:
 
     def _find_write_evidence(self, now_us: Micros) -> str:
         """Describe the write or the gap that decides the expectation; return "" if there is none yet."""
-        is_decided_by_write = self.expect.absent != bool(self.expect.within_us)  # `writes within`, `no writes for`
+        is_decided_by_write = self.expect.is_negated != bool(self.expect.within_us)  # `writes within`, `no writes for`
         if is_decided_by_write:
             if self._first_write_us is None:
                 return ""
@@ -113,7 +113,7 @@ class ExpectationCheck:
         return self._past_stall or self._find_stall(now_us)
 
     def _find_stall(self, now_us: Micros) -> str:
-        stall_us = min(WRITES_STOPPED_US, self.expect.lasts_us)
+        stall_us = min(WRITES_STOPPED_US, self.expect.window_us)
         last_us = self.began_us if self.last_write_us is None else self.last_write_us
         if now_us - last_us < stall_us:
             return ""
@@ -158,8 +158,8 @@ def _process_state(view: ClusterView, node: NodeId) -> str:
 
 def _state_holds(expect: Expect, view: ClusterView) -> bool:
     if expect.targets:
-        return all(_has_state(view, node, expect.what) != expect.absent for node in expect.targets)
-    return (effective_leader(view) is None) == expect.absent
+        return all(_has_state(view, node, expect.condition) != expect.is_negated for node in expect.targets)
+    return (effective_leader(view) is None) == expect.is_negated
 
 
 def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
@@ -182,7 +182,7 @@ def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:
 
 
 def _describe_nodes(expect: Expect, view: ClusterView) -> str:
-    if expect.what == "leader":
+    if expect.condition == "leader":
         leader = effective_leader(view)
         if leader is not None:
             return f"{leader} is the leader"
@@ -190,11 +190,11 @@ def _describe_nodes(expect: Expect, view: ClusterView) -> str:
         if claimant is None or _process_state(view, claimant) != "up":
             return "there is no leader"
         return f"there is no leader ({claimant} claims leadership but cannot commit)"
-    if expect.what == "voter":
+    if expect.condition == "voter":
         return f"the voters are {', '.join(view.lab.voters) if view.lab else 'unknown'}"
     by_state: dict[str, list[NodeId]] = {}  # grouped, because `all` may be fifty nodes
     for node in expect.targets:
-        if expect.what == "suspected":
+        if expect.condition == "suspected":
             state = "suspected by {} of {} other nodes".format(*_count_suspicions(view, node))
         else:
             state = _process_state(view, node)

@@ -130,7 +130,7 @@ def future_voters(membership: Membership) -> frozenset[NodeId]:
     return frozenset(membership.goal or membership.voters)
 
 
-def is_change_applied(change: model.GroupCommand, membership: Membership) -> bool:
+def is_change_applied(change: model.MembershipCommand, membership: Membership) -> bool:
     """Return whether `membership` contains the change, committed or not."""
     voters = future_voters(membership)
     members = voters | {*membership.learners}

@@ -119,11 +119,11 @@ class ScriptResults:
 
 
 class ScriptTracker:
-    """Matches the responses of a live lab to the script lines that the client `seat` has submitted."""
+    """Matches the responses of a live lab to the script lines that the client `client_name` has submitted."""
 
     def __init__(self, lines: Sequence[ScriptLine] = (), seat: str = "") -> None:
         self.lines = lines
-        self.seat = seat
+        self.client_name = seat
         self.results = ScriptResults(lines)
         self._pending: dict[int, int] = {}  # request -> line index
         self._repetitions: dict[str, int] = {}  # client name of a repetition -> line index
@@ -147,7 +147,7 @@ class ScriptTracker:
         if done.seat in self._repetitions:
             self.results.add(self._repetitions[done.seat], done.result)
             return True
-        if done.seat != self.seat or done.request not in self._pending:
+        if done.seat != self.client_name or done.request not in self._pending:
             return False
         index = self._pending.pop(done.request)
         if isinstance(self.lines[index].command, model.Every) and done.fault:

@@ -26,7 +26,7 @@ def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
 def first_result_due_us(line: ScriptLine) -> Micros:
     """Return the time at which the line starts, or at which its first expectation window ends."""
     command = executed_command(line.command)
-    return line.at_us + (command.lasts_us if isinstance(command, model.Expect) else 0)
+    return line.at_us + (command.window_us if isinstance(command, model.Expect) else 0)
 
 
 def executed_command(command: BaseCommand) -> BaseCommand:

@@ -114,7 +114,7 @@ class LabDriver:
 
     async def _wait_for_leader(self) -> None:
         until_s = time.monotonic() + LEADER_TIMEOUT_S
-        while not any(not term.ended_us for term in self._view.reigns):
+        while not any(not term.ended_us for term in self._view.leader_terms):
             if time.monotonic() > until_s:
                 raise EnvironmentFailed(
                     f"cannot start the drill: the cluster elected no leader within {LEADER_TIMEOUT_S:.0f} s"
@@ -185,7 +185,7 @@ class LabDriver:
         self._fault_injected = True
         node = self._fault.nodes[0]
         for _ in range(TRANSFERS_MAX if self._fault.kind == SLOW_LEADER else 0):
-            if any(term.node == node for term in self._view.reigns if not term.ended_us):
+            if any(term.node == node for term in self._view.leader_terms if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
             await asyncio.sleep(TRANSFER_WAIT_S)

@@ -742,7 +742,7 @@ def verify_invariant_violated(claim, facts):
     require(violation is not None, "the run has no violation")
     require_equal(
         (claim.step, claim.invariant, claim.evidence),
-        (facts.truth.steps, violation.light, violation.evidence),
+        (facts.truth.steps, violation.check_name, violation.evidence),
         "the violation",
     )
 

@@ -213,9 +213,9 @@ def test_verdict_and_failing_record_match_brute_force(lines: list[HistoryLine]) 
 def room(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> int | None:
     """Set the number of configurations above which the burst search takes over."""
     if request.param is not None:
-        monkeypatch.setattr(register, "CROWD", -1)
-        monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", request.param)
-        monkeypatch.setattr(register, "CROWD_STEPS_MAX", 4 * request.param)
+        monkeypatch.setattr(register, "HIGH_CONCURRENCY", -1)
+        monkeypatch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", request.param)
+        monkeypatch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 4 * request.param)
     value: int | None = request.param
     return value
 
@@ -263,9 +263,9 @@ def test_indeterminate_write_stays_pending_after_a_burst(room: int | None) -> No
 def test_verdict_is_correct_at_low_limits(lines: list[HistoryLine], allowed: int) -> None:
     """With very low configuration limits, the burst search takes over and gives the same verdict."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(register, "CROWD", -1)
-        patch.setattr(register, "CROWD_CONFIGS_MAX", allowed)
-        patch.setattr(register, "CROWD_STEPS_MAX", allowed)
+        patch.setattr(register, "HIGH_CONCURRENCY", -1)
+        patch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", allowed)
+        patch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", allowed)
         checker = check(lines)
     expected = first_inexplicable(lines)
     event(checker.state)

@@ -47,9 +47,9 @@ def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:
     crowd = concurrent_history(random.Random(3), 40, (0.2, 0.2, 0.6), list("ab"))
     checker = LiveChecker(Bounds(buffered_records_max=30))
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(register, "CROWD", -1)
-        patch.setattr(register, "CROWD_CONFIGS_MAX", 1)
-        patch.setattr(register, "CROWD_STEPS_MAX", 1)
+        patch.setattr(register, "HIGH_CONCURRENCY", -1)
+        patch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
+        patch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
         for line in crowd:
             checker.feed(line)
         assert checker.state == "unknown"
@@ -119,9 +119,9 @@ def test_key_with_a_pending_operation_is_not_idle() -> None:
 
 def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     """A burst with an indeterminate write, then a read of an unwritten value, stays buffered until the end."""
-    monkeypatch.setattr(register, "CROWD", -1)
-    monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", 1)
-    monkeypatch.setattr(register, "CROWD_STEPS_MAX", 1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY", -1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
     verdicts = []
     for answer in ("f", "nonsense"):
         checker = LiveChecker()

@@ -36,18 +36,18 @@ texts = st.lists(words, min_size=1, max_size=4).map(" ".join)
 
 
 @st.composite
-def slows(draw: st.DrawFn) -> model.Slow:
+def slows(draw: st.DrawFn) -> model.Latency:
     delay_us = draw(lengths_us)
-    return model.Slow(
+    return model.Latency(
         links=draw(links), delay_us=delay_us, jitter_us=draw(st.integers(0, delay_us)), for_us=draw(for_us)
     )
 
 
 @st.composite
-def toggle_settings(draw: st.DrawFn) -> model.SetToggle:
+def toggle_settings(draw: st.DrawFn) -> model.SetSetting:
     field = draw(st.sampled_from(sorted(setting_sections())))
     value = draw(st.sampled_from(["on", "off", "150ms", "2s", "1", "3", "600", "8.5", "akka", "timeout"]))
-    return model.SetToggle(field, value)
+    return model.SetSetting(field, value)
 
 
 @st.composite
@@ -59,20 +59,20 @@ def tunings(draw: st.DrawFn) -> model.Tune:
 processes = st.sampled_from(["w1", "w2", "payd"])
 RUN = incident_dialect(("w1", "w2", "payd"), {}, ("pay.before@w1",), ("w1",))
 COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
-    model.Cut: st.one_of(
-        st.builds(model.Cut, sides=st.lists(targets, min_size=2, max_size=16).map(tuple), for_us=for_us),
-        st.builds(model.Cut, sides=st.tuples(targets, targets), one_way=st.just(True), for_us=for_us),
+    model.Partition: st.one_of(
+        st.builds(model.Partition, sides=st.lists(targets, min_size=2, max_size=16).map(tuple), for_us=for_us),
+        st.builds(model.Partition, sides=st.tuples(targets, targets), one_way=st.just(True), for_us=for_us),
     ),
-    model.CutShape: st.builds(model.CutShape, shape=st.sampled_from(PARTITION_SHAPES), for_us=for_us),
+    model.ShapedPartition: st.builds(model.ShapedPartition, shape=st.sampled_from(PARTITION_SHAPES), for_us=for_us),
     model.Isolate: st.builds(model.Isolate, targets=targets, for_us=for_us),
     model.Pause: st.builds(model.Pause, targets=targets, for_us=for_us),
     model.Crash: st.builds(model.Crash, targets=targets, for_us=for_us),
     model.Restart: st.builds(model.Restart, targets),
     model.Resume: st.builds(model.Resume, targets),
     model.Wipe: st.builds(model.Wipe, targets),
-    model.Slow: slows(),
-    model.Spoil: st.builds(
-        model.Spoil,
+    model.Latency: slows(),
+    model.RandomLinkFault: st.builds(
+        model.RandomLinkFault,
         verb=st.sampled_from(["loss", "dup", "reorder"]),
         links=links,
         chance=st.floats(0, 1, exclude_min=True),
@@ -109,7 +109,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Get: st.builds(model.Get, words, st.sampled_from(READ_MODES)),
     model.Workload: st.builds(model.Workload, st.one_of(st.none(), st.integers(0, 100_000))),
     model.Rumour: st.builds(model.Rumour, st.one_of(st.just(""), texts)),
-    model.SetToggle: toggle_settings(),
+    model.SetSetting: toggle_settings(),
     model.Tune: tunings(),
     model.Every: st.tuples(
         st.integers(100_000, LEASE_MAX_US),
@@ -121,12 +121,14 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         ),
     ).map(lambda drawn: model.Every(every_us=drawn[0], for_us=drawn[1], command=drawn[2])),
     model.Expect: st.one_of(
-        st.builds(model.Expect, what=st.sampled_from(CLUSTER_CONDITIONS), absent=st.booleans(), within_us=lengths_us),
+        st.builds(
+            model.Expect, condition=st.sampled_from(CLUSTER_CONDITIONS), is_negated=st.booleans(), within_us=lengths_us
+        ),
         st.builds(
             model.Expect,
-            what=st.sampled_from(NODE_STATES),
+            condition=st.sampled_from(NODE_STATES),
             targets=targets,
-            absent=st.booleans(),
+            is_negated=st.booleans(),
             for_us=lengths_us,
         ),
     ),

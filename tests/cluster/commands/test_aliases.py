@@ -51,7 +51,7 @@ def test_every_alias_is_tested_and_belongs_to_one_verb() -> None:
 
 def test_aliases_work_in_an_incident_run() -> None:
     run = incident_dialect(("w1", "w2"), {})
-    assert parse("partition w1 | w2", run) == model.Cut(sides=(("w1",), ("w2",)))
+    assert parse("partition w1 | w2", run) == model.Partition(sides=(("w1",), ("w2",)))
     assert parse("resume w1", run) == model.Resume(("w1",))
 
 

@@ -26,19 +26,19 @@ def test_strategies_cover_every_command() -> None:
 @given(data=st.data())
 def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.DataObject) -> None:
     command = data.draw(COMMANDS[kind])
-    if isinstance(command, model.SetToggle) and not _fits(command):
+    if isinstance(command, model.SetSetting) and not _fits(command):
         return
     text = command.canonical()
-    dialect = RUN if isinstance(command, model.RunCommand) else LAB
+    dialect = RUN if isinstance(command, model.IncidentCommand) else LAB
     assert command.verb in BY_NAME | (RUN_BY_NAME if dialect is RUN else {})
     if len(text) <= LINE_CHARS_MAX:
         assert parse(text, dialect) == command
         assert parse(text, dialect).canonical() == text
 
 
-def _fits(command: model.SetToggle) -> bool:
+def _fits(command: model.SetSetting) -> bool:
     try:
-        validate_setting(Word(command.toggle, 1), Word(command.value, 1))
+        validate_setting(Word(command.setting, 1), Word(command.value, 1))
     except UsageError:
         return False
     return True

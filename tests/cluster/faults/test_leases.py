@@ -33,7 +33,12 @@ def _heal(leases: LeaseTable, text: str) -> list[int]:
 def test_lease_describes_its_fault() -> None:
     leases = LeaseTable()
     lease = _grant(leases, "crash leader for 5s", now=3 * S)
-    assert (lease.id, lease.kind, lease.text, lease.asked) == (1, "crash", "crash n2 for 5s", "crash leader for 5s")
+    assert (lease.id, lease.kind, lease.text, lease.requested_text) == (
+        1,
+        "crash",
+        "crash n2 for 5s",
+        "crash leader for 5s",
+    )
     assert (lease.by, lease.targets, lease.began_us, lease.until_us) == ("ada", ("n2",), 3 * S, 8 * S)
     assert lease.residue == MEMORY_LOST
     assert _grant(leases, "pause n1").residue == ""

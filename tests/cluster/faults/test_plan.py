@@ -143,7 +143,7 @@ def test_no_faults_give_an_empty_plan() -> None:
 
 def test_partition_drops_everything_and_is_attributed() -> None:
     decision = decide(LinkFault("n1", "n2", cut=True, duplicate=1.0, delay_us=5, lease=6), 100, random.Random(1))
-    assert (decision.delays_us, decision.blame) == ((), 6)
+    assert (decision.delays_us, decision.fault_id) == ((), 6)
 
 
 def test_loss_and_duplication_match_their_probabilities() -> None:

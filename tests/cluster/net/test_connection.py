@@ -78,7 +78,7 @@ async def test_drain_returns_when_the_connection_ends(pair: tuple[Peer, Peer]) -
     near.send(BYTES, LARGE)
     far.abort()
     await asyncio.wait_for(near.drain(), WITHIN_S)
-    assert (near.gone, near.writable_calls) == (True, 0)
+    assert (near.is_closed, near.writable_calls) == (True, 0)
 
 
 async def test_malformed_frame_is_reported_and_ends_the_connection(pair: tuple[Peer, Peer]) -> None:

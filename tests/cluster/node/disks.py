@@ -52,7 +52,7 @@ def read_log(directory: Path) -> RecoveredState:
     replay, segments, snapshot = segment_files.read(directory)
     replay.reconcile(snapshot, str(directory))
     base = replay.first_index - 1, replay.base_term or 0
-    cut_bytes = segments[-1].cut_bytes if segments else 0
+    cut_bytes = segments[-1].torn_bytes if segments else 0
     return RecoveredState(replay.hard, replay.entries, cut_bytes, snapshot, base, replay.committed)
 
 

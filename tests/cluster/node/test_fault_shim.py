@@ -148,5 +148,5 @@ def test_latest_plan_wins() -> None:
     edge.send(b"a")
     assert edge.out == []
     assert edge.shim.apply(FaultPlan(9, (), (NodeFault("n1", skew_us=5), NodeFault("n2", disk="hang"))), 0)
-    assert edge.shim.own == NodeFault("n1", skew_us=5)
+    assert edge.shim.node_fault == NodeFault("n1", skew_us=5)
     assert edge.shim.version == 9

@@ -50,8 +50,8 @@ def test_limits_are_enforced_and_drops_counted(inbox: Inbox, monkeypatch: pytest
     for number in range(3):
         inbox.peer("n2", [TimeoutNow(number)])
         inbox.add_command("rumour", str(number))
-        assert inbox.room == max(0, 2 - number)
-        if inbox.room:
+        assert inbox.free_request_slots == max(0, 2 - number)
+        if inbox.free_request_slots:
             inbox.add_requests([FromClient(number, Get("a"))])
         else:
             inbox.count_rejection()

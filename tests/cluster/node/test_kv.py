@@ -60,7 +60,7 @@ async def test_watcher_sees_leased_key_created_and_expired(trio: Nodes, supervis
 async def test_watch_resumes_when_its_node_stops(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     async with program(trio) as client, program(trio, ClientPolicy(attempts=16)) as writer:
-        client._route.target = leader.node
+        client._router.target = leader.node
         watch = client.watch("k", None, revision=1)
         await writer.write(Put("k", "1"))
         assert await taken(watch, 1) == [("k", "1", 1)]

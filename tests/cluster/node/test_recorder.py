@@ -45,7 +45,7 @@ async def test_duplicated_message_is_recorded_twice() -> None:
     replica.handle = lambda input, now: effects
     recorder = StepRecorder(replica, cast(Transport, None), batches.append, 0, RECORD)
     shim = FaultShim("n1", random.Random(1))
-    shim.doubled = recorder.record_duplicate
+    shim.on_duplicate = recorder.record_duplicate
     shim.apply(FaultPlan(1, (LinkFault("n1", "n2", duplicate=1.0),)), 0)
     for message in (BEAT, RequestVote(2, 0, 0)):
         for effect in recorder.handle(FromPeer("n2", message), 0):

@@ -94,13 +94,13 @@ def test_torn_write_is_truncated_and_never_reappears(tmp_path: Path) -> None:
     path.write_bytes(data[:second] + b"\xff" + data[second + 1 :])
     log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == [1]
-    assert log.recovered.cut_bytes > 0
+    assert log.recovered.torn_bytes > 0
     # The same length as the truncated records, so that stale records would be aligned after it.
     log.append([entry(2)])
     log.close()
     log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == [1, 2]
-    assert log.recovered.cut_bytes == 0
+    assert log.recovered.torn_bytes == 0
     log.close()
 
 

@@ -37,7 +37,7 @@ GROUP = """\
 )
 def test_exit_description_names_the_cause(status: int, words: tuple[str, ...], how: str, by_itself: bool) -> None:
     told = describe_exit(status, words)
-    assert (told.how, told.by_itself, told.last_words) == (how, by_itself, words)
+    assert (told.description, told.crashed, told.log_tail) == (how, by_itself, words)
     assert (told.code is None) == bool(told.signal) == (status < 0)
 
 
@@ -65,10 +65,10 @@ def test_oom_kill_is_distinguished_from_other_kills(tmp_path: Path) -> None:
     counters.write_text("oom_kill 4\noom_kill_other 9\n")
     assert [memory.has_new_kills(), memory.has_new_kills()] == [True, False]
     assert (
-        describe_exit(-signal.SIGKILL, out_of_memory=True).how
+        describe_exit(-signal.SIGKILL, out_of_memory=True).description
         == "SIGKILL from outside (killed by the kernel: out of memory)"
     )
-    assert describe_exit(-signal.SIGTERM, out_of_memory=True).how == "SIGTERM from outside"
+    assert describe_exit(-signal.SIGTERM, out_of_memory=True).description == "SIGTERM from outside"
 
 
 async def test_only_unexpected_exits_are_reported(tmp_path: Path) -> None:
@@ -80,6 +80,10 @@ async def test_only_unexpected_exits_are_reported(tmp_path: Path) -> None:
         lab.dies("n3", -signal.SIGKILL)
         lab.dies("c1", -signal.SIGKILL)
         node, client = lab.event_hub.view.exits
-        assert (node.process, node.how) == ("n3", lab.event_hub.view.nodes["n3"].why) == ("n3", "SIGKILL from outside")
-        assert (client.process, client.how) == ("c1", "SIGKILL from outside")
+        assert (
+            (node.process, node.description)
+            == ("n3", lab.event_hub.view.nodes["n3"].why)
+            == ("n3", "SIGKILL from outside")
+        )
+        assert (client.process, client.description) == ("c1", "SIGKILL from outside")
         assert lab.event_hub.view.log[-1].text == "workload client c1 terminated: SIGKILL from outside"

@@ -30,7 +30,7 @@ def _age(path: Path, seconds: float) -> None:
 
 
 def test_run_directory_is_private_and_locked_while_in_use(base: Path) -> None:
-    run = rundir.make(base)
+    run = rundir.create_run_dir(base)
     assert stat.S_IMODE(run.path.stat().st_mode) == 0o700
     assert {path.name for path in run.path.iterdir()} == {"nodes", "log", "pid"}
     assert (run.path / "pid").read_text() == f"{os.getpid()}\n"
@@ -45,7 +45,7 @@ def test_name_collision_picks_another_name(base: Path, monkeypatch: pytest.Monke
     drawn = iter(["aaaa", "aaaa", "bbbb"])
     monkeypatch.setattr("cluster.processes.rundir.secrets.token_hex", lambda _: next(drawn))
     monkeypatch.setattr("cluster.processes.rundir.time.strftime", lambda _: "120000")
-    first, second = rundir.make(base), rundir.make(base)
+    first, second = rundir.create_run_dir(base), rundir.create_run_dir(base)
     assert (first.name, second.name) == ("120000-aaaa", "120000-bbbb")
     assert rundir.is_alive(first.path)
     for run in (first, second):
@@ -53,7 +53,7 @@ def test_name_collision_picks_another_name(base: Path, monkeypatch: pytest.Monke
 
 
 def test_sweep_removes_only_stale_directories(base: Path) -> None:
-    living = rundir.make(base)
+    living = rundir.create_run_dir(base)
     dead = base / "101010-dead"
     dead.mkdir()
     (dead / "pid").write_text("1\n")
@@ -83,12 +83,12 @@ def test_sweep_does_not_follow_symlinks(base: Path, tmp_path: Path) -> None:
 def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
     with pytest.raises(UsageError, match=r"no lab is running.*--keep"):
         rundir.find(base)
-    one = rundir.make(base)
+    one = rundir.create_run_dir(base)
     assert rundir.find(base) == one.path
     assert rundir.find(base, one.name) == rundir.find(base, str(one.path)) == one.path
     with pytest.raises(UsageError, match=f"no running lab matches 'nosuch'; running labs: {one.name}"):
         rundir.find(base, "nosuch")
-    other = rundir.make(base)
+    other = rundir.create_run_dir(base)
     _age(one.path, 60)
     with pytest.raises(UsageError, match=f"several labs are running; choose one: {one.name}, {other.name}"):
         rundir.find(base)
@@ -103,7 +103,7 @@ def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
 
 
 def test_lab_stopping_during_listing_is_not_an_error(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    run = rundir.make(base)
+    run = rundir.create_run_dir(base)
     monkeypatch.setattr(rundir, "is_alive", lambda path: shutil.rmtree(path) or True)
     assert rundir.running_in(base) == [run.path]
     run.close()
@@ -150,9 +150,9 @@ def test_foreign_fallback_directory_is_skipped(elsewhere: Path, monkeypatch: pyt
     """Any user can create the directory in /tmp, and only that user can remove it."""
     monkeypatch.delenv("XDG_RUNTIME_DIR", raising=False)
     ours = elsewhere.with_name(f"{elsewhere.name}-{of}") if of else elsewhere
-    assert rundir.base_dir(of=of) == ours
+    assert rundir.base_dir(purpose=of) == ours
     ours.chmod(0o755)  # treated like another user's directory
-    assert rundir.base_dir(of=of) == Path("/tmp", ours.name)
+    assert rundir.base_dir(purpose=of) == Path("/tmp", ours.name)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a folder away")
@@ -178,7 +178,7 @@ def test_lab_started_with_another_runtime_directory_is_found(
     base: Path, elsewhere: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_RUNTIME_DIR", "/nowhere")
-    run = rundir.make(rundir.base_dir())
+    run = rundir.create_run_dir(rundir.base_dir())
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(base))
     now = rundir.base_dir()
     assert now != elsewhere
@@ -196,7 +196,7 @@ def test_too_long_or_uncreatable_base_is_an_error(base: Path) -> None:
 
 def test_failure_to_create_a_run_directory_is_reported(base: Path) -> None:
     with pytest.raises(EnvironmentFailed, match=r"^cannot create a run directory in"):
-        rundir.make(base / "nothing")
+        rundir.create_run_dir(base / "nothing")
 
 
 def test_socket_path_limit_counts_bytes_not_characters() -> None:

@@ -163,19 +163,19 @@ def test_turn_reports_and_events_are_read_separately(tmp_path: Path) -> None:
     told = [TraceBatch("n1", bytes([number]) * 40) for number in range(3)]
     for event, turns in zip(BEATS, told, strict=False):
         journal.write(event)
-        journal.turns(CONTROL.encode(turns))
+        journal.write_trace_frame(CONTROL.encode(turns))
     journal.close()
     assert _events(tmp_path / "a.flt") == BEATS[:3]
     recording = Recording(str(tmp_path / "a.flt"))
     assert list(recording.turns()) == told
-    assert recording.note == ""
+    assert recording.damage_warning == ""
     recording.close()
 
 
 def test_older_readers_decode_turn_reports_as_empty_histories(tmp_path: Path) -> None:
     """Older readers decode a frame by its tag and ignore unexpected items."""
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
-    journal.turns(CONTROL.encode(TraceBatch("n1", b"body")))
+    journal.write_trace_frame(CONTROL.encode(TraceBatch("n1", b"body")))
     journal.close()
     (body,) = FrameSplitter().feed((tmp_path / "a.flt").read_bytes().removeprefix(MAGIC))
     assert CONTROL.decode_body(body) == History((), ())
@@ -188,7 +188,7 @@ def test_turn_reports_in_standalone_frames_are_readable(tmp_path: Path) -> None:
         MAGIC + b"".join(with_checksum(frame) for frame in (*encode_event_frames((BEATS[0],)), CONTROL.encode(told)))
     )
     recording = Recording(str(tmp_path / "a.flt"))
-    assert (list(recording.turns()), recording.note) == ([told], "")
+    assert (list(recording.turns()), recording.damage_warning) == ([told], "")
     recording.close()
 
 
@@ -196,11 +196,11 @@ def test_damaged_turn_report_is_skipped(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write(BEATS[0])
     for number in range(3):
-        journal.turns(CONTROL.encode(TraceBatch("n1", bytes([100 + number]) * 40)))
+        journal.write_trace_frame(CONTROL.encode(TraceBatch("n1", bytes([100 + number]) * 40)))
     journal.close()
     data = (tmp_path / "a.flt").read_bytes()
     (tmp_path / "b.flt").write_bytes(data.replace(b"e" * 40, b"e" * 39 + b"f"))
     recording = Recording(str(tmp_path / "b.flt"))
     assert [turns.body[:1] for turns in recording.turns()] == [b"d", b"f"]
-    assert "damaged frames skipped: 1" in recording.note
+    assert "damaged frames skipped: 1" in recording.damage_warning
     recording.close()

@@ -63,7 +63,12 @@ def _all(recording: Recording) -> list[Event]:
 
 def test_intact_file_has_no_note(tmp_path: Path) -> None:
     recording = Recording(_file(tmp_path, *_frames()))
-    assert (recording.note, recording.count, recording.began_us, recording.ended_us) == ("", 9, 1_000_000, 2_000_000)
+    assert (recording.damage_warning, recording.count, recording.began_us, recording.ended_us) == (
+        "",
+        9,
+        1_000_000,
+        2_000_000,
+    )
     assert _all(recording) == EVENTS
 
 
@@ -79,8 +84,8 @@ def test_truncated_file_is_read_up_to_its_last_complete_frame(tmp_path: Path) ->
             if size == ends[frames]
             else f"at offset {len(MAGIC) + ends[frames]}: playback stops there ({counts[frames]} events readable)"
         )
-        assert recording.note.endswith(cut)
-        assert bool(recording.note) == bool(cut)
+        assert recording.damage_warning.endswith(cut)
+        assert bool(recording.damage_warning) == bool(cut)
         assert _all(recording) == EVENTS[: counts[frames]]
 
 
@@ -96,7 +101,10 @@ def test_damaged_frames_are_skipped(tmp_path: Path) -> None:
     path = _file(tmp_path, first, rotten, third, rotten, fourth)
     recording = Recording(path)
     offset = len(MAGIC) + len(first)
-    assert recording.note == f"{path}: damaged frames skipped: 2, the first at offset {offset} (6 events readable)"
+    assert (
+        recording.damage_warning
+        == f"{path}: damaged frames skipped: 2, the first at offset {offset} (6 events readable)"
+    )
     assert _all(recording) == FRAMES[0] + FRAMES[2] + FRAMES[3]
 
 
@@ -104,7 +112,7 @@ def test_damaged_length_loses_only_its_own_frame(tmp_path: Path) -> None:
     first, second, third, fourth = _frames()
     for header in (b"\xff\xff\xff\xff", b"\x00\x00\x01\x00", b"\x00\x00\x00\x07"):
         recording = Recording(_file(tmp_path, first, header, second[HEADER_BYTES:], third, fourth))
-        assert recording.note.endswith(
+        assert recording.damage_warning.endswith(
             f"damaged frames skipped: 1, the first at offset {len(MAGIC + first)} (6 events readable)"
         )
         assert _all(recording) == FRAMES[0] + FRAMES[2] + FRAMES[3]
@@ -113,7 +121,7 @@ def test_damaged_length_loses_only_its_own_frame(tmp_path: Path) -> None:
 def test_invalid_length_in_the_last_frame_ends_the_recording(tmp_path: Path) -> None:
     first, second, _, _ = _frames()
     recording = Recording(_file(tmp_path, first, second, b"\xff\xff\xff\xff and no frame after it"))
-    assert recording.note.endswith(
+    assert recording.damage_warning.endswith(
         f"recording is damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
     )
     assert _all(recording) == EVENTS[:5]
@@ -123,7 +131,7 @@ def test_run_of_zeros_counts_as_one_damaged_frame(tmp_path: Path) -> None:
     """A machine crash can leave zeros at the end of a file that was being extended."""
     first, second, third, fourth = _frames()
     recording = Recording(_file(tmp_path, first, second, bytes(100_000)))
-    assert recording.note.endswith(
+    assert recording.damage_warning.endswith(
         f"a.flt: recording is damaged at offset {len(MAGIC + first + second)}: playback stops there (5 events readable)"
     )
     assert _all(recording) == EVENTS[:5]
@@ -147,7 +155,7 @@ def test_rescans_for_implausible_timestamps_are_bounded(tmp_path: Path, monkeypa
 def test_client_histories_are_not_events(tmp_path: Path) -> None:
     history = CONTROL.encode(History((HistoryLine(1, "invoke", "read", "k", (), 5, "n1"),), ()))
     recording = Recording(_file(tmp_path, _frames()[0], history, _frames()[1], history))
-    assert recording.note == ""
+    assert recording.damage_warning == ""
     assert _all(recording) == EVENTS[:5]
 
 
@@ -402,7 +410,7 @@ def test_events_may_refer_to_a_node_after_it_joins(tmp_path: Path) -> None:
         GroupChanged("n1", 2_300_000, 1, 1, Membership(("n1", "n2", "n3", "n4")), committed=True),
     ]
     recording = Recording(_file(tmp_path, *_frames([EVENTS, later])))
-    assert recording.note == ""
+    assert recording.damage_warning == ""
     assert _all(recording) == EVENTS + later
 
 

@@ -30,7 +30,7 @@ def test_search_finds_the_same_lines_as_stepping() -> None:
     hits = search.advance(60.0)
     tape.recording.close()
     assert len(stepped) >= 2
-    assert hits == SearchMatches(tuple(stepped), len(stepped), whole=True)
+    assert hits == SearchMatches(tuple(stepped), len(stepped), is_complete=True)
 
 
 def test_search_resumes_and_keeps_a_bounded_number_of_positions(tmp_path: Path) -> None:
@@ -40,10 +40,10 @@ def test_search_resumes_and_keeps_a_bounded_number_of_positions(tmp_path: Path) 
     ]
     tape = Playback.open(_file(tmp_path, *_frames([[opened(SECOND), *changes]])))
     search, slices = tape.search(lambda line: line.node == "n1"), 0
-    while not search.hits.whole:
+    while not search.hits.is_complete:
         search.advance(0.001)
         slices += 1
     tape.recording.close()
     assert slices > 1
-    assert search.hits.lines == len(changes)
+    assert search.hits.count == len(changes)
     assert POSITIONS_MAX / 2 < len(search.hits.at_us) <= POSITIONS_MAX + 1

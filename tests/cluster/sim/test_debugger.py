@@ -317,7 +317,9 @@ def test_why_violation_cites_the_witness_steps() -> None:
     found = run(FAILING)
     answer = debugger.answer("why violation")
     assert answer.step == found.at_step
-    assert answer.reasons[0].claim == InvariantViolated(found.at_step, found.violation.light, found.violation.evidence)
+    assert answer.reasons[0].claim == InvariantViolated(
+        found.at_step, found.violation.check_name, found.violation.evidence
+    )
     assert any(reason.step < found.at_step for reason in answer.reasons[1 : 1 + len(found.violation.witness)])
 
 

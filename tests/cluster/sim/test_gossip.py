@@ -123,7 +123,7 @@ def test_node_that_never_merges_a_peer_violates_convergence(monkeypatch):
         Gossip, "_accepts", lambda self, node, *rest: (self.node, node) != ("n1", "n2") and accepts(self, node, *rest)
     )
     violation = run(replace(CALM, steps=500, gossip_checks=True)).violation
-    assert (violation.light, violation.detail.nodes) == (names.CONVERGENCE, ("n1", "n2"))
+    assert (violation.check_name, violation.detail.nodes) == (names.CONVERGENCE, ("n1", "n2"))
 
 
 @pytest.mark.parametrize("bug", GOSSIP_BUGS)
@@ -134,7 +134,7 @@ def test_repro_passes_without_its_bug(bug):
 def test_blame_finds_the_restart_that_reused_the_generation():
     setup = replace(CALM, steps=1_000, mistakes=("reuse_generation",), schedule=("at 0.5 crash n1 for 100ms",))
     outcome = run(setup)
-    assert find_culprit_step(setup, outcome.violation.light, outcome.at_step).step == outcome.at_step
+    assert find_culprit_step(setup, outcome.violation.check_name, outcome.at_step).step == outcome.at_step
 
 
 @pytest.mark.parametrize(("bug", "fault"), [("reuse_generation", "crash"), ("ignore_local_pause", "pause")])

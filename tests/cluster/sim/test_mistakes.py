@@ -83,8 +83,8 @@ def test_bug_is_found_minimized_and_reproduced(mistake: str) -> None:
     found, smallest = failure.outcome, failure.smallest
     assert found.violation is not None
     assert smallest.violation is not None
-    assert found.violation.light == smallest.violation.light
-    assert found.violation.light in VIOLATES[mistake]
+    assert found.violation.check_name == smallest.violation.check_name
+    assert found.violation.check_name in VIOLATES[mistake]
     assert (len(smallest.schedule), smallest.at_step) <= (len(found.schedule), found.at_step)
     outcome, same = replay(decode_repro(encode_repro(build_repro(smallest)), "repro"))
     assert same

@@ -72,5 +72,5 @@ def test_view_shows_partition_sides_until_healed() -> None:
 def test_violation_is_the_final_check_status() -> None:
     found = run(FAILING).violation
     assert found is not None
-    light = view_after(observe(FAILING)).lights[found.light]
+    light = view_after(observe(FAILING)).checks[found.check_name]
     assert (light.state, light.evidence) == ("violated", found.evidence)

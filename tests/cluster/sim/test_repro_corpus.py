@@ -37,7 +37,7 @@ def test_corpus_covers_every_injected_bug():
 def test_repro_replays_exactly_even_with_reworded_messages(name):
     outcome, same = replay(CORPUS[name])
     assert same
-    assert outcome.violation.light == CORPUS[name].monitor
+    assert outcome.violation.check_name == CORPUS[name].monitor
 
 
 def test_rewording_changes_neither_verdict_nor_trace_under_transfers_and_throttling(request):

@@ -164,7 +164,7 @@ def test_recording_ends_in_the_state_of_the_simulation(limits):
     simulated = Branch("a", FAILING)
     simulated.finish()
 
-    assert recording.note == ""
+    assert recording.damage_warning == ""
     assert (len(recorded.trace.turns) < len(simulated.trace.turns)) == bool(limits)
     for node in FAILING.members:
         assert [recorded.trace.value(node, field, recorded.steps_available) for field in FIELDS] == [

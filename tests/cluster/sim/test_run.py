@@ -78,7 +78,7 @@ def test_exception_in_raft_is_a_violation_with_its_location(monkeypatch: pytest.
     monkeypatch.setitem(MESSAGE_HANDLERS, AppendEntriesResponse, divided)
     found = run(FAULT_FREE).violation
     assert found is not None
-    assert found.light == NO_FAILURE
+    assert found.check_name == NO_FAILURE
     assert re.fullmatch(r"n\d: ZeroDivisionError: by nothing \(test_run\.py:\d+, in divided\)", found.evidence)
 
 

@@ -50,9 +50,9 @@ def test_key_with_an_open_operation_is_kept_and_checked() -> None:
 
 
 def test_deferred_violation_is_found_when_its_key_is_retired(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(register, "CROWD", -1)
-    monkeypatch.setattr(register, "CROWD_CONFIGS_MAX", 1)
-    monkeypatch.setattr(register, "CROWD_STEPS_MAX", 1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY", -1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY_CONFIGS_MAX", 1)
+    monkeypatch.setattr(register, "HIGH_CONCURRENCY_STEPS_MAX", 1)
     checker = judge()
     use(checker, "0/k0", f"{CROWD}\n4 invoke r\n4 ok r nonsense")
     with pytest.raises(ViolationFound, match="nonsense"):

@@ -105,7 +105,7 @@ def test_repeated_command_resolves_roles_each_time() -> None:
 def test_failed_expectation_is_a_violation_with_evidence(text: str, evidence: str) -> None:
     violation = run_script(text).violation
     assert violation is not None
-    assert (violation.light, violation.evidence) == ("expectations", evidence)
+    assert (violation.check_name, violation.evidence) == ("expectations", evidence)
 
 
 def test_met_expectations_pass() -> None:

@@ -34,7 +34,7 @@ def test_store_without_deduplication_is_not_linearizable(monkeypatch: pytest.Mon
     monkeypatch.setattr(Sessions, "execute_once", every_time)
     violation = run(LOSSY).violation
     assert violation is not None
-    assert violation.light == "linearizable"
+    assert violation.check_name == "linearizable"
 
 
 def test_retried_operation_appears_once_in_the_history() -> None:

@@ -148,7 +148,7 @@ async def test_client_receives_the_current_view_and_then_events() -> None:
     seat, party = room.attach("ada")
     welcome = party.sent[0]
     assert isinstance(welcome, Welcome)
-    assert (welcome.seat, welcome.view.lab) == ("ada", opened())
+    assert (welcome.client_name, welcome.view.lab) == ("ada", opened())
     room.event_hub.emit(process("n1", "up", 5))
     seat.flush()
     assert [type(event) for event in party.heard] == [SeatChanged, type(process("n1", "up", 5))]
@@ -343,7 +343,7 @@ async def test_broken_connection_detaches_the_client_once() -> None:
     room.attach("bob")
     ada.ended()
     ada.ended()
-    assert room.event_hub.view.seats == ("bob",)
+    assert room.event_hub.view.clients == ("bob",)
     assert room.deserted == []
     again, _ = room.attach("ada")
     assert again.name == "ada"
@@ -373,7 +373,7 @@ async def test_paused_client_stays_attached_and_gets_a_fresh_view() -> None:
     before = len(at_ada.sent)
     for number in range(30_000):  # more events than a client's queue holds
         room.event_hub.emit(CommandDone(number, "bob", number, "heal", True, ""))
-    assert (room.event_hub.view.seats, at_ada.aborted, len(at_ada.sent)) == (("ada",), False, before)
+    assert (room.event_hub.view.clients, at_ada.aborted, len(at_ada.sent)) == (("ada",), False, before)
     ada.received(PauseEvents(False))
     await asyncio.sleep(0)
     (welcome,) = at_ada.sent[before:]

@@ -322,11 +322,11 @@ async def test_expired_fault_is_reported_as_expired(lab: FakeLab) -> None:
 
 async def test_to_role_leader_freezes_once_at_the_next_election(lab: FakeLab) -> None:
     lab.order("to role leader")
-    assert (lab.event_hub.view.until, lab.children.stopped) == ("role leader", set())
+    assert (lab.event_hub.view.freeze_condition, lab.children.stopped) == ("role leader", set())
     lab.leads("n2", 2)
     lab.kernel()
     assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
-    assert (lab.event_hub.view.frozen, lab.event_hub.view.until) == (True, "")
+    assert (lab.event_hub.view.frozen, lab.event_hub.view.freeze_condition) == (True, "")
     lab.order("thaw")
     lab.leads("n3", 3)
     lab.kernel()

@@ -110,7 +110,7 @@ async def test_externally_killed_client_is_reported(labs: Labs) -> None:
     await lab.until(lambda _: any("workload client c" in told.what for told in lab.all_of(NodeComplaint)))
     await lab.order("put a b")  # served by another client
     await lab.order("heal")
-    view = await lab.until(lambda view: view.lights["acked"].state == "unknown")
+    view = await lab.until(lambda view: view.checks["acked"].state == "unknown")
     assert view.closed == ""
 
 
@@ -143,9 +143,9 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     counted = lab.all_of(AckedCounted)[-1]
     assert counted.lost == 0
     assert counted.acked > 0
-    assert lab.view.lights["acked"].state == "ok"
-    assert lab.view.lights["linearizable"].state == "ok"
-    assert lab.view.lights["linearizable"].checked > 20
+    assert lab.view.checks["acked"].state == "ok"
+    assert lab.view.checks["linearizable"].state == "ok"
+    assert lab.view.checks["linearizable"].checked > 20
     elections = [event for event in lab.all_of(RoleTaken) if event.role == "leader"]
     if len(elections) == 2:  # on a busy machine, other leaders may have been deposed too
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
@@ -156,7 +156,7 @@ async def test_freeze_stops_all_processes_and_fault_timers(labs: Labs) -> None:
     pause = await lab.fault("pause n1 1s")
     await lab.until(lambda view: _process(view, "n1") == "paused")
     await lab.order("freeze")
-    await lab.until(lambda view: view.stood_us > 1_200_000)  # the supervisor keeps running
+    await lab.until(lambda view: view.freeze_duration_us > 1_200_000)  # the supervisor keeps running
     assert {state_of(pid) for pid in lab.node_pids} == {"T"}
     assert [node for node in lab.view.nodes if _process(lab.view, node) == "paused"] == ["n1"]
     assert pause.id in lab.view.faults
@@ -199,7 +199,7 @@ async def test_reset_gives_a_clean_cluster_in_under_three_seconds(labs: Labs) ->
     assert not view.faults
     assert not view.frozen
     assert (await lab.order("get colour")).answer.startswith("colour does not exist")
-    assert {light.state for light in view.lights.values()} == {"ok"}
+    assert {light.state for light in view.checks.values()} == {"ok"}
 
 
 @pytest.mark.exhaustive
@@ -232,7 +232,7 @@ async def test_rumour_reaches_every_node(labs: Labs) -> None:
 async def test_observer_receives_events_but_cannot_run_commands(labs: Labs) -> None:
     lab = await labs.open()
     observer = await labs.attach(lab, "guest", observer=True)
-    await lab.until(lambda view: set(view.seats) == {"tester", "guest"})
+    await lab.until(lambda view: set(view.clients) == {"tester", "guest"})
     await lab.order("pause n1 30s")
     await observer.until(lambda view: _process(view, "n1") == "paused")
     from cluster.net.wire import CONTROL

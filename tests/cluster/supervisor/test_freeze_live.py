@@ -30,7 +30,7 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     await lab.until(lambda view: view.ops and view.ops.ok > 100)
     before = len(lab.heard)
     await lab.order("freeze")
-    stood = await lab.until(lambda view: view.stood_us > 4 * SECOND)
+    stood = await lab.until(lambda view: view.freeze_duration_us > 4 * SECOND)
     assert stood.ops
     await lab.order("thaw")
     ok = stood.ops.ok
@@ -40,7 +40,7 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     assert after.ops
     assert after.ops.unknown == stood.ops.unknown
     assert after.ops.unavailable_us - stood.ops.unavailable_us < SECOND
-    assert {light.state for light in after.lights.values()} == {"ok"}
+    assert {light.state for light in after.checks.values()} == {"ok"}
 
 
 async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs) -> None:
@@ -48,7 +48,7 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     old = leader_of(lab.view)
     await lab.order("to role leader")
     await lab.order("cut leader,followers.1 | rest")
-    view = await lab.until(lambda view: view.stood_us > SECOND)
+    view = await lab.until(lambda view: view.freeze_duration_us > SECOND)
     new = leader_of(view)
     assert new != old
     assert new is not None
@@ -72,7 +72,7 @@ async def test_clock_gap_of_a_pause_excludes_the_frozen_time(labs: Labs) -> None
     lab = await labs.open(LabSpec(nodes=3, seed=12, policy=STEADY))
     await lab.order("pause n1 2s")
     await lab.order("freeze")
-    await lab.until(lambda view: view.stood_us > 2.5 * SECOND)
+    await lab.until(lambda view: view.freeze_duration_us > 2.5 * SECOND)
     await lab.order("thaw")
     await lab.until(lambda view: view.nodes["n1"].process == "up" and lab.all_of(ClockGap))
     (gap,) = lab.all_of(ClockGap)

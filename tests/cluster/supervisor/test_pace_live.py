@@ -83,4 +83,4 @@ async def test_slowed_cluster_behaves_the_same_in_lab_time(labs: Labs) -> None:
         silences_us.append((await measure_failover(lab))[1])
         await heal(lab)
     assert silence_us == pytest.approx(min(silences_us), rel=0.1)
-    assert {light.state for light in lab.view.lights.values()} == {"ok"}
+    assert {light.state for light in lab.view.checks.values()} == {"ok"}

@@ -155,7 +155,7 @@ async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: FakeLab)
 async def test_role_that_matches_no_node_is_a_violation(lab: FakeLab) -> None:
     lab.order("crash all")
     assert (await _expect(lab, "expect leader up for 1s")).outcome is CommandOutcome.MISSED
-    assert lab.event_hub.view.lights["expectations"].state == "violated"
+    assert lab.event_hub.view.checks["expectations"].state == "violated"
 
 
 async def test_heal_cancels_only_repeated_expectations(lab: FakeLab) -> None:

@@ -62,7 +62,12 @@ def test_leader_loss_without_successor_starts_a_chapter_with_its_reason() -> Non
         (8 * SECOND, "n1 loses leadership (no majority answered), leaving no leader"),
         (11 * SECOND, "n3 wins term 2 after 3.0 s without a leader"),
     ]
-    assert [(led.at_us, led.term) for led in found.led] == [(0, 0), (SECOND, 1), (8 * SECOND, 0), (11 * SECOND, 2)]
+    assert [(led.at_us, led.term) for led in found.leader_spans] == [
+        (0, 0),
+        (SECOND, 1),
+        (8 * SECOND, 0),
+        (11 * SECOND, 2),
+    ]
 
 
 def test_killed_leader_without_successor_is_reported_in_the_same_chapter() -> None:
@@ -74,7 +79,7 @@ def test_killed_leader_without_successor_is_reported_in_the_same_chapter() -> No
 def test_chapter_position_is_at_the_first_visible_effect() -> None:
     kill = fault(1, "crash n1", 5 * SECOND)
     (_, chapter) = of(ops(4 * SECOND), kill, ops(5 * SECOND + MS), process("n1", "down", 5 * SECOND + 4 * MS)).chapters
-    assert chapter.told == len(BEGUN) + 4
+    assert chapter.event_count == len(BEGUN) + 4
 
 
 def test_invariant_violation_always_starts_a_chapter() -> None:
@@ -84,7 +89,7 @@ def test_invariant_violation_always_starts_a_chapter() -> None:
         light("acked", "violated", 5 * SECOND + 2 * MS),
         light("log matching", "violated", 5 * SECOND + 9 * MS),
     )
-    assert [(chapter.text, chapter.harm) for chapter in found.chapters[1:]] == [
+    assert [(chapter.text, chapter.is_violation) for chapter in found.chapters[1:]] == [
         ("disk hangs on n1", False),
         ("acknowledged writes are lost; log matching violated", True),
     ]
@@ -107,7 +112,7 @@ def test_shutdown_is_not_reported_as_heal_or_leader_loss() -> None:
         e.LabClosed(end + 2 * MS, True, "the last operator left"),
     )
     assert [chapter.text for chapter in found.chapters[2:]] == ["the lab ends: the last operator left"]
-    assert found.led[-1].term == 1
+    assert found.leader_spans[-1].term == 1
 
 
 def test_failed_expectation_is_a_chapter_but_rejected_command_is_not() -> None:
@@ -119,18 +124,22 @@ def test_failed_expectation_is_a_chapter_but_rejected_command_is_not() -> None:
 def test_many_simultaneous_events_are_summarized_by_count() -> None:
     faults = [fault(n, f"skew n1 +{n}s", 5 * SECOND + n * MS) for n in range(1, 10)]
     (_, chapter) = of(*faults).chapters
-    assert chapter.said == (*(f"skew n1 +{n}s starts" for n in range(1, 7)), "and 3 more")
+    assert chapter.descriptions == (*(f"skew n1 +{n}s starts" for n in range(1, 7)), "and 3 more")
 
 
 def test_current_chapter_is_found_by_event_position() -> None:
     found = of(fault(1, "pause n1", 5 * SECOND), e.PlanChanged(5 * SECOND, FaultPlan(), (("n1", "n2", "n3"),)))
-    begins = [chapter.told for chapter in found.chapters]
+    begins = [chapter.event_count for chapter in found.chapters]
     assert [found.chapter_at(told) for told in (0, begins[0], begins[1] - 1, begins[1], 99)] == [0, 1, 1, 2, 2]
 
 
 def test_uneventful_recording_is_recognized() -> None:
     end = e.LabClosed(9 * SECOND, True, "the last operator left")
-    assert [of(*events).calm for events in ((), (end,), (fault(1, "pause n1", 5 * SECOND), end))] == [True, True, False]
+    assert [of(*events).is_uneventful for events in ((), (end,), (fault(1, "pause n1", 5 * SECOND), end))] == [
+        True,
+        True,
+        False,
+    ]
 
 
 def test_spontaneous_leader_loss_has_its_reason_despite_a_quick_successor() -> None:
@@ -147,8 +156,8 @@ def test_freeze_duration_is_reported_on_resume() -> None:
 
 def test_fault_in_the_first_chapter_is_not_calm() -> None:
     found = of(fault(1, "crash n2", 400 * MS, targets=("n2",)), e.LabClosed(9 * SECOND, True, "the last operator left"))
-    assert "n2 is killed" in found.chapters[0].said
-    assert not found.calm
+    assert "n2 is killed" in found.chapters[0].descriptions
+    assert not found.is_uneventful
 
 
 def test_partial_restart_is_listed_and_a_pause_ended_by_a_crash_is_not() -> None:

@@ -20,7 +20,7 @@ def test_unlisted_names_are_shown_unchanged() -> None:
 
 def test_log_shows_the_display_name_and_the_view_keeps_the_stored_name() -> None:
     view = fold(EMPTY, LightChanged(1, "terms begin with leave", "violated", "", 1))
-    assert list(view.lights) == ["terms begin with leave"]
+    assert list(view.checks) == ["terms begin with leave"]
     assert (view.log[-1].kind, display_tag(view.log[-1].kind)) == ("LIGHT", "CHECK")
     assert view.log[-1].text.startswith("pre-vote quorum")
 

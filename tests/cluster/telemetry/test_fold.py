@@ -86,7 +86,7 @@ def test_every_event_has_exactly_one_rule() -> None:
 
 def test_new_leader_ends_the_previous_leader_term() -> None:
     view = folded(leads("n1", 1, 10), leads("n2", 2, 90))
-    assert [(r.node, r.began_us, r.ended_us) for r in view.reigns] == [("n1", 10, 90), ("n2", 90, 0)]
+    assert [(r.node, r.began_us, r.ended_us) for r in view.leader_terms] == [("n1", 10, 90), ("n2", 90, 0)]
 
 
 def test_new_leader_is_shown_immediately_and_stale_events_are_ignored() -> None:
@@ -105,20 +105,20 @@ def test_new_leader_is_shown_immediately_and_stale_events_are_ignored() -> None:
 
 
 def test_crash_ends_a_leader_term_but_pause_does_not() -> None:
-    assert folded(leads("n1", 1, 10), process("n1", "down", 50)).reigns[0].ended_us == 50
-    assert folded(leads("n1", 1, 10), process("n1", "paused", 50)).reigns[0].ended_us == 0
+    assert folded(leads("n1", 1, 10), process("n1", "down", 50)).leader_terms[0].ended_us == 50
+    assert folded(leads("n1", 1, 10), process("n1", "paused", 50)).leader_terms[0].ended_us == 0
 
 
 def test_stepping_down_ends_only_the_nodes_own_term() -> None:
     resigned = e.RoleTaken("n3", 60, "follower", 1, None, "heard term 2")
-    assert folded(leads("n1", 1, 10), resigned).reigns[0].ended_us == 0
+    assert folded(leads("n1", 1, 10), resigned).leader_terms[0].ended_us == 0
 
 
 def test_long_durations_are_shown_in_seconds() -> None:
     resigned = e.RoleTaken("n1", 60, "follower", 1, None, "no majority answered for 10117 ms")
     view = folded(leads("n1", 1, 10), resigned)
     assert view.log[-1].text == "term 1: no majority answered for 10.1 s"
-    assert view.reigns[0].why == "no majority answered for 10.1 s"
+    assert view.leader_terms[0].why == "no majority answered for 10.1 s"
 
 
 @pytest.mark.parametrize(
@@ -135,14 +135,14 @@ def test_suspicion_is_classified_by_ground_truth_at_the_time(
     before: list[e.Event], observer: str, subject: str, truth: str, late_us: int
 ) -> None:
     seen = folded(*before, verdict(observer, subject, 400_000)).verdicts[-1]
-    assert (seen.truth, seen.late_us) == (truth, late_us)
+    assert (seen.truth, seen.detection_us) == (truth, late_us)
 
 
 def test_outbound_partition_makes_a_suspicion_true() -> None:
     plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=1), LinkFault("n1", "n3", cut=True, lease=1)))
     began = e.FaultBegan(50, 1, "cut", "cut n1 > n2,n3", "", ("n1",), 0, "you")
     view = folded(process("n1", "up", 5), began, e.PlanChanged(50, plan, (NODES,)), verdict("n2", "n1", 90))
-    assert (view.verdicts[-1].truth, view.verdicts[-1].late_us) == ("true", 40)
+    assert (view.verdicts[-1].truth, view.verdicts[-1].detection_us) == ("true", 40)
 
 
 def test_partial_partition_with_a_relay_makes_a_suspicion_false() -> None:
@@ -194,7 +194,7 @@ def test_view_is_bounded() -> None:
     reigns = [leads("n1", term, term) for term in range(1, 1_500)]
     beats = [e.Heartbeat(at * 500_000, 0) for at in range(1, 1_000)]
     view = folded(*reigns, *beats)
-    assert (len(view.log), len(view.reigns), len(view.series)) == (LOG_LINES_MAX, LEADER_TERMS_MAX, SERIES_MAX)
+    assert (len(view.log), len(view.leader_terms), len(view.series)) == (LOG_LINES_MAX, LEADER_TERMS_MAX, SERIES_MAX)
     assert view.log_total == 1_500
 
 
@@ -208,8 +208,8 @@ def test_active_faults_checks_and_clients_are_bounded() -> None:
         ]
         flood += [e.LightChanged(1, f"light {number}", "ok", "", 1)]
     view = folded(*flood)
-    assert (len(view.faults), len(view.lights), len(view.seats)) == (FAULTS_MAX, CHECKS_MAX, CLIENTS_MAX)
-    assert view.seats[-1] == "s399"
+    assert (len(view.faults), len(view.checks), len(view.clients)) == (FAULTS_MAX, CHECKS_MAX, CLIENTS_MAX)
+    assert view.clients[-1] == "s399"
 
 
 def test_landmark_events_survive_a_log_flood() -> None:

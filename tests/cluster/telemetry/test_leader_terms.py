@@ -21,7 +21,7 @@ ELECTIONS = [
 @given(st.permutations(ELECTIONS))
 def test_each_term_ends_where_the_next_begins(news: list[e.Event]) -> None:
     view = fold_all(EMPTY, [opened(), *up(), *news])
-    assert [(x.node, x.term, x.began_us, x.ended_us) for x in view.reigns] == [
+    assert [(x.node, x.term, x.began_us, x.ended_us) for x in view.leader_terms] == [
         ("n1", 1, 100, 200),
         ("n2", 2, 200, 300),
         ("n3", 3, 300, 400),
@@ -31,4 +31,4 @@ def test_each_term_ends_where_the_next_begins(news: list[e.Event]) -> None:
 
 def test_late_event_of_an_old_election_does_not_end_a_newer_term() -> None:
     view = fold_all(EMPTY, [opened(), *up(), ELECTIONS[1], ELECTIONS[0], role("n1", "follower", 2, 250)])
-    assert [(x.node, x.ended_us) for x in view.reigns] == [("n1", 200), ("n2", 0)]
+    assert [(x.node, x.ended_us) for x in view.leader_terms] == [("n1", 200), ("n2", 0)]

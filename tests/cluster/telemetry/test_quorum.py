@@ -59,27 +59,27 @@ def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:
 
 def test_each_partition_side_has_its_own_status() -> None:
     view = fold_all(sample.healthy(), sample.cut(sample.ZERO + 60 * SECOND, 1, ("n1", "n2", "n4"), ("n3", "n5")))
-    assert [(quorum.word, quorum.count) for quorum in quorum_statuses(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
+    assert [(quorum.status, quorum.count) for quorum in quorum_statuses(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
 
 
 def test_stalled_writes_are_reported_although_nodes_look_healthy() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
-    assert quorum_statuses(view)[0].word == QUORUM
+    assert quorum_statuses(view)[0].status == QUORUM
     stuck = _leads(_leads(view, 0.9, 1_310, 1_204), 2, 1_320, 1_204)
     assert quorum_statuses(stuck) == (QuorumStatus(NO_WRITES, 5, "n3", "nothing committed for 2 s"),)
-    assert quorum_statuses(_leads(stuck, 0.1, 1_330, 1_205))[0].word == QUORUM
+    assert quorum_statuses(_leads(stuck, 0.1, 1_330, 1_205))[0].status == QUORUM
     idle = _leads(_leads(sample.healthy(), 0.1, 1_204, 1_204), 60, 1_205, 1_204)
-    assert quorum_statuses(idle)[0].word == QUORUM, "a write that came just now has not waited"
+    assert quorum_statuses(idle)[0].status == QUORUM, "a write that came just now has not waited"
 
 
 def test_freeze_does_not_count_as_waiting() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
     stood = fold_all(view, [e.FreezeChanged(view.now_us, True), e.FreezeChanged(view.now_us + 60 * SECOND, False)])
-    assert quorum_statuses(stood)[0].word == QUORUM
+    assert quorum_statuses(stood)[0].status == QUORUM
 
 
 def test_write_wait_is_measured_in_lab_time() -> None:
     view = fold_all(sample.healthy(), [e.PlanChanged(sample.healthy().now_us, FaultPlan(2, pace=0.1), ())])
     waits = _leads(_leads(view, 0.1, 1_300, 1_204), 5, 1_310, 1_204)
-    assert quorum_statuses(waits)[0].word == QUORUM
-    assert quorum_statuses(_leads(waits, 10, 1_320, 1_204))[0].word == NO_WRITES
+    assert quorum_statuses(waits)[0].status == QUORUM
+    assert quorum_statuses(_leads(waits, 10, 1_320, 1_204))[0].status == NO_WRITES

@@ -89,7 +89,7 @@ class Bench:
         self.client._link = cast(SupervisorLink, self.link)
         self.client._router = self.client._operator_router = cast(Router, self.route)
         self.client._kv = cast(KeyValueClient, FakeWriter(self.route))
-        self.client._operator_client._route = cast(Router, self.route)
+        self.client._operator_client._router = cast(Router, self.route)
 
     def create_task(self, work: Any) -> asyncio.Task[Any]:
         task = asyncio.get_running_loop().create_task(work)

@@ -34,7 +34,7 @@ async def seated(role: Role) -> AsyncIterator[DrillClient]:
     try:
         yield role
     finally:
-        if not role.gone:
+        if not role.is_closed:
             role.abort()
             while await role.messages.get() is not None:
                 pass

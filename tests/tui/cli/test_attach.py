@@ -17,7 +17,7 @@ def test_several_labs_are_listed_and_none_is_chosen(
 ) -> None:
     monkeypatch.setattr(rundir, "base_dir", lambda: tmp_path)
     monkeypatch.setattr(rundir, "other_bases", lambda chosen: [])
-    labs = [rundir.make(tmp_path) for _ in range(2)]  # without a supervisor behind them
+    labs = [rundir.create_run_dir(tmp_path) for _ in range(2)]  # without a supervisor behind them
     assert run(["attach", *arguments]) == USAGE
     for lab in labs:
         lab.close()

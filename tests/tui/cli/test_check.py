@@ -391,7 +391,7 @@ def test_a_recording_and_its_exported_history_have_one_verdict(
     journal.write(opened())
     for number, line in enumerate(lines):
         journal.write(Heartbeat(number, 0))
-        journal.history(line)
+        journal.write_history(line)
         file.write(line)
         if number % 4 == 0:
             journal.flush()
@@ -432,7 +432,7 @@ def test_recording_starts_empty_and_after_each_reset(tmp_path: Path) -> None:
     for line in (HistoryLine(-1, "info", RESET, "", (), 5, ""), *from_nowhere):
         file.write(line)
     for line in from_nowhere:
-        journal.history(line)
+        journal.write_history(line)
     journal.close()
     file.close()
     assert run(["check", str(recording)]) == 1
@@ -445,7 +445,7 @@ def test_recording_with_a_gap_is_rejected(tmp_path: Path, capsys: pytest.Capture
     journal.write(opened())
     journal.flush()
     for line in LINES:
-        journal.history(line)
+        journal.write_history(line)
     journal.close()
     assert run(["check", str(recording)]) == 0
     damaged = bytearray(recording.read_bytes())

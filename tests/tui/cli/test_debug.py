@@ -216,7 +216,7 @@ def recording(tmp_path: Path) -> str:
     for event in events(trace):
         journal.write(event)
     for node, body in reports(trace, PARTITIONED.members):
-        journal.turns(CONTROL.encode(TraceBatch(node, body)))
+        journal.write_trace_frame(CONTROL.encode(TraceBatch(node, body)))
     journal.close()
     return file
 

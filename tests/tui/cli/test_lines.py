@@ -24,7 +24,7 @@ def seated(
     view: ClusterView | None = None, *, observer: bool = False, interactive: bool = True
 ) -> tuple[LineClient, FakeSession]:
     session = FakeSession(observer=observer)
-    store = Store(view or views.healthy(), UiState(observer=observer), seat=session.name)
+    store = Store(view or views.healthy(), UiState(observer=observer), client_name=session.name)
     return LineClient(cast("LiveSession", session), store, interactive=interactive), session
 
 
@@ -49,7 +49,7 @@ async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
     await given(seat, "disk all hang", "nodes", "yes")
     assert session.submitted == []
     assert (
-        f"{check_command('disk all hang', build_roster(seat.store.view)).sentence.rpartition('. ')[2]}\n"
+        f"{check_command('disk all hang', build_roster(seat.store.view)).consequence.rpartition('. ')[2]}\n"
         "Type 'yes' to confirm" in capsys.readouterr().out
     )
     await given(seat, "disk all hang", "yes")

@@ -30,7 +30,7 @@ async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Pat
     view = playback.seek(playback.length_us)
     await playback.close()
     assert outcome.violation is not None
-    assert view.lights[outcome.violation.light].evidence == outcome.violation.evidence
+    assert view.checks[outcome.violation.check_name].evidence == outcome.violation.evidence
     assert playback.length_us == outcome.virtual_us
 
 

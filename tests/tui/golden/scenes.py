@@ -139,13 +139,13 @@ def _headlines() -> tuple[str, ...]:
 async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
     """Render a scene at a terminal size."""
     if scene.drill:
-        ui = ui_state(screen="console", lab=False)
+        ui = ui_state(screen="console", has_lab=False)
         return await capture_dashboard(EMPTY, size, scene.keys, ui, drill=FakeDrill(MOMENTS[scene.drill]))
     if scene.debug:
         run = new_debug_run()
         await run.play()
         return await capture_dashboard(
-            EMPTY, size, scene.keys, UiState(screen="time", lab=False, ascii=scene.ascii), debugged=run
+            EMPTY, size, scene.keys, UiState(screen="time", has_lab=False, ascii=scene.ascii), debugged=run
         )
     if scene.screen:
         demo = DemoState(STOPS, step=scene.step, headlines=_headlines()) if scene.screen == "demo" else None

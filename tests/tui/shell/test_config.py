@@ -76,7 +76,7 @@ def test_invalid_line_is_skipped_with_a_warning(tmp_path: Path, line: str, messa
     config = load_config({}, {}, file, None)
     assert config.of("quit") == "at-once"
     assert config.of("clipboard") == ("wl-copy" if line[0] != "[" else "osc52")
-    (complaint,) = config.complaints
+    (complaint,) = config.warnings
     assert complaint.startswith(f"{file}:2: ")
     assert message in complaint
 
@@ -87,19 +87,19 @@ def test_non_text_config_gives_one_warning(tmp_path: Path) -> None:
     write_config(tmp_path, b"\x7fELF\x00\x01\xff\xfe" * 100)
     for name in ("pipe", "folder", "config.toml"):
         config = load_config({}, {}, tmp_path / name, None)
-        assert len(config.complaints) == 1
-        assert str(tmp_path / name) in config.complaints[0]
+        assert len(config.warnings) == 1
+        assert str(tmp_path / name) in config.warnings[0]
         assert {value.source for value in config.values.values()} == {"default"}
-    assert load_config({}, {}, tmp_path / "nothing", None).complaints == ()
+    assert load_config({}, {}, tmp_path / "nothing", None).warnings == ()
 
 
 def test_number_of_warnings_is_limited(tmp_path: Path) -> None:
-    assert len(load_config({}, {}, write_config(tmp_path, "nonsense\n" * 3_000), None).complaints) == WARNINGS_MAX
+    assert len(load_config({}, {}, write_config(tmp_path, "nonsense\n" * 3_000), None).warnings) == WARNINGS_MAX
 
 
 def test_invalid_variable_is_ignored_with_a_warning() -> None:
     config = load_config({}, {"FAULTLINE_GLYPHS": "morse"}, None, None)
-    assert (config.of("glyphs"), config.complaints) == (
+    assert (config.of("glyphs"), config.warnings) == (
         "unicode",
         ('FAULTLINE_GLYPHS=morse: expected "unicode" or "ascii"',),
     )
@@ -121,7 +121,7 @@ def test_choice_is_saved_unless_another_source_overrides_it(tmp_path: Path) -> N
 def test_corrupt_choices_file_is_ignored(tmp_path: Path, text: str) -> None:
     (tmp_path / "choices.json").write_text(text)
     config = load_config({}, {}, None, tmp_path)
-    assert (config.of("theme"), config.complaints) == (SETTINGS["theme"].default, ())
+    assert (config.of("theme"), config.warnings) == (SETTINGS["theme"].default, ())
 
 
 async def test_dashboard_shows_config_warnings_and_applies_valid_settings(tmp_path: Path) -> None:
@@ -131,7 +131,7 @@ async def test_dashboard_shows_config_warnings_and_applies_valid_settings(tmp_pa
         FakeSession(),
         healthy(),
         ui_state(),
-        staging=DashboardOptions([IncidentsMode(tmp_path)], kept=tmp_path, config=config),
+        dashboard_options=DashboardOptions([IncidentsMode(tmp_path)], state_dir=tmp_path, config=config),
     )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
@@ -152,7 +152,7 @@ async def test_clipboard_command_receives_the_text(tmp_path: Path) -> None:
         FakeSession(),
         healthy(),
         ui_state(screen="raft"),
-        staging=DashboardOptions([IncidentsMode(tmp_path)], config=config),
+        dashboard_options=DashboardOptions([IncidentsMode(tmp_path)], config=config),
     )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
@@ -166,19 +166,22 @@ async def test_clipboard_command_receives_the_text(tmp_path: Path) -> None:
 def test_the_mouse_can_be_left_to_the_terminal(said: str, takes: bool) -> None:
     config = load_config({}, {"FAULTLINE_MOUSE": said}, None, None)
     assert (
-        FaultlineApp(FakeSession(), healthy(), ui_state(), staging=DashboardOptions(config=config)).takes_mouse is takes
+        FaultlineApp(
+            FakeSession(), healthy(), ui_state(), dashboard_options=DashboardOptions(config=config)
+        ).takes_mouse
+        is takes
     )
 
 
 def test_command_history_is_persisted(tmp_path: Path) -> None:
     (tmp_path / "choices.json").write_text('{"theme": "nord", "lines": "none"}')
-    assert load_config({}, {}, None, tmp_path).lines == ()
+    assert load_config({}, {}, None, tmp_path).history == ()
     save_history(tmp_path, (), ("crash n1", "heal"))
     kept = load_config({}, {}, None, tmp_path)
-    assert (kept.lines, kept.of("theme")) == (("crash n1", "heal"), "nord")
+    assert (kept.history, kept.of("theme")) == (("crash n1", "heal"), "nord")
     save_history(tmp_path / "gone", (), ("undo",))
-    save_history(tmp_path, kept.lines, kept.lines)
-    assert load_config({}, {}, None, tmp_path).lines == kept.lines
+    save_history(tmp_path, kept.history, kept.history)
+    assert load_config({}, {}, None, tmp_path).history == kept.history
 
 
 @pytest.mark.parametrize(("alias", "name", "value"), [("signs", "glyphs", "ascii"), ("leave", "quit", "at-once")])
@@ -192,7 +195,7 @@ def test_released_setting_names_work_in_every_source(tmp_path: Path, alias: str,
         "last choice": load_config({}, {}, None, tmp_path),
     }
     for source, config in by_source.items():
-        assert (config.of(name), config.values[name].source, config.complaints) == (value, source, ())
+        assert (config.of(name), config.values[name].source, config.warnings) == (value, source, ())
         assert alias not in config.values
 
 
@@ -206,6 +209,6 @@ def test_current_name_wins_over_its_alias_only_within_one_source(tmp_path: Path)
 
 def test_warning_names_the_alias_that_the_user_wrote(tmp_path: Path) -> None:
     file = write_config(tmp_path, '\nleave = "never"')
-    in_file, in_environment = load_config({}, {"FAULTLINE_LEAVE": "soon"}, file, None).complaints
+    in_file, in_environment = load_config({}, {"FAULTLINE_LEAVE": "soon"}, file, None).warnings
     assert in_file.startswith(f'{file}:2: leave is "never"')
     assert in_environment.startswith("FAULTLINE_LEAVE=soon")

@@ -50,8 +50,8 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
 async def test_toasts_and_dialogs_have_enough_contrast(theme: str) -> None:
     async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, _, pilot):
         app.theme = theme
-        app.say("a word")
-        app.say("a bad word", bad=True)
+        app.show_toast("a word")
+        app.show_toast("a bad word", bad=True)
         await painted(pilot)
         below = contrasts(app)
         assert min(below["a word"], below["a bad word"]) >= 4.5

@@ -145,7 +145,7 @@ async def test_tab_switches_between_keys_and_the_legend_of_the_current_screen(si
 
 
 async def test_slash_starts_the_help_search_in_a_demo() -> None:
-    async with dashboard(ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)) as (app, _, pilot):
+    async with dashboard(ui_state(DemoState(("stale-lock-holder",)), screen="demo", has_lab=False)) as (app, _, pilot):
         await pilot.press("question_mark", "slash", *"next")
         await painted(pilot)
         assert "search next" in text_of(app, "overlay")
@@ -173,8 +173,8 @@ async def test_first_run_hint_is_shown_until_the_first_command(tmp_path: Path) -
         app = FaultlineApp(
             session,
             healthy(),
-            UiState(newcomer=config.newcomer),
-            staging=DashboardOptions(config=config, kept=tmp_path),
+            UiState(is_new_user=config.is_new_user),
+            dashboard_options=DashboardOptions(config=config, state_dir=tmp_path),
         )
         async with app.run_test(size=(80, 24)) as pilot:
             await painted(pilot)

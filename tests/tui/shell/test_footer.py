@@ -56,7 +56,7 @@ def test_observer_sees_no_command_keys() -> None:
 
 @pytest.mark.parametrize(("debugged", "keys"), [("", "dvu"), ("living", "␣du"), ("recorded", "")])
 def test_debugger_shows_only_keys_that_apply_to_the_run(debugged: str, keys: str) -> None:
-    written = text(key_rows(MODES, ui_state(DebuggerState(source=debugged), screen="time", lab=False), 80)[0])
+    written = text(key_rows(MODES, ui_state(DebuggerState(source=debugged), screen="time", has_lab=False), 80)[0])
     shown = {"␣": "space Resume", "d": "d Drop", "v": "v Compare", "u": "u Undo"}
     assert "".join(key for key, label in shown.items() if f" {label} " in written) == keys
 
@@ -105,7 +105,7 @@ def test_a_click_on_a_key_finds_its_action() -> None:
     written = text(row)
     for name in ("cut", "crash", "undo", "help"):
         action = MODES.by_name[name]
-        assert action_at(MODES, ui, 200, written.index(f"{action.shown} {action.label}")) == name
+        assert action_at(MODES, ui, 200, written.index(f"{action.key_label} {action.label}")) == name
     assert action_at(MODES, ui, 200, 0) == ""
     assert action_at(MODES, ui, 200, written.index("│")) == ""
 
@@ -118,7 +118,7 @@ def test_every_key_of_the_row_has_a_label() -> None:
 
 def test_the_status_names_target_last_and_undo() -> None:
     view = healthy()
-    ui = ui_state(cursor="n2", last=StatusText("crash n1"), undo=StatusText("crash n1 (the processes start again)"))
+    ui = ui_state(cursor="n2", status=StatusText("crash n1"), undo=StatusText("crash n1 (the processes start again)"))
     written = text(status_rows(view, ui, 120)[0])
     assert "target n2" in written
     assert "last crash n1" in written
@@ -128,12 +128,12 @@ def test_the_status_names_target_last_and_undo() -> None:
 
 @pytest.mark.parametrize("width", [20, 60, 80])
 def test_the_status_never_wraps(width: int) -> None:
-    ui = ui_state(last=StatusText("x" * 100), undo=StatusText("y" * 100), filter="z" * 100)
+    ui = ui_state(status=StatusText("x" * 100), undo=StatusText("y" * 100), filter="z" * 100)
     assert len(text(status_rows(healthy(), ui, width)[0])) <= width
 
 
 def test_caret_highlights_its_character() -> None:
-    (row,) = prompt_rows(Prompt(":", ":", "cut n1", at=4), 40, 1)
+    (row,) = prompt_rows(Prompt(":", ":", "cut n1", caret_index=4), 40, 1)
     assert [part for part, style in row if style == "prompt+caret"] == ["n"]
     (row,) = prompt_rows(Prompt(":", ":", "cut"), 40, 1)
     assert [part for part, style in row if style == "prompt+caret"] == [" "]
@@ -147,7 +147,7 @@ def test_run_prompt_shows_the_typed_text(verb: str, label: str) -> None:
 
 @pytest.mark.parametrize("at", [0, 40, 119, 120])
 def test_caret_stays_visible_in_a_long_line(at: int) -> None:
-    row = prompt_rows(Prompt(":", ":", "x" * 120, at=at), 40, 1)[0]
+    row = prompt_rows(Prompt(":", ":", "x" * 120, caret_index=at), 40, 1)[0]
     column = 0
     for part, style in row:
         if style == "prompt+caret":
@@ -172,7 +172,7 @@ def test_preview_style_follows_the_tone_and_not_the_text(words, tone, style):
 
 @pytest.mark.parametrize(("failed", "style"), [(True, "warn"), (False, "text")])
 def test_last_command_is_highlighted_only_if_it_failed(failed, style):
-    (row,) = status_rows(healthy(), UiState(last=StatusText("any words", failed=failed)), 80)
+    (row,) = status_rows(healthy(), UiState(status=StatusText("any words", failed=failed)), 80)
     assert ("any words", style) in row
 
 
@@ -227,7 +227,7 @@ def test_truncated_list_ends_with_a_whole_word() -> None:
     [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")],
 )
 def test_last_action_of_a_run_is_never_truncated(last: str, short: str) -> None:
-    ui = ui_state(screen="run", process="refund-worker", setting="idempotency", last=StatusText(last, short))
+    ui = ui_state(screen="run", process="refund-worker", setting="idempotency", status=StatusText(last, short))
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
     assert [row.partition("last ")[2] for row in told] == [short, last]
 
@@ -237,7 +237,7 @@ def test_status_omits_a_long_setting_so_that_the_last_action_fits() -> None:
         screen="run",
         process="auditor-1",
         setting="inconsistency_metric",
-        last=StatusText("as it happened (broken)", "as it happened"),
+        status=StatusText("as it happened (broken)", "as it happened"),
     )
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
     assert told[0] == " target auditor-1, broken run   last as it happened (broken)"
@@ -255,7 +255,7 @@ def test_warning_displaces_usage_in_a_small_preview() -> None:
 
 def test_undo_hint_omits_the_effect_if_it_does_not_fit() -> None:
     ui = ui_state(
-        last=StatusText("cut n1,n2 | rest"),
+        status=StatusText("cut n1,n2 | rest"),
         undo=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),
     )
     told = [text(status_rows(healthy(), ui, width)[0]).partition("undo ")[2] for width in (80, 120)]

@@ -39,17 +39,17 @@ def test_counter_updates_are_throttled_without_delaying_events(time: VirtualTime
     painted: list[float] = []
     frames = clock(time, painted)
     for _ in range(1000):
-        frames.request(counting=True)
+        frames.request(counters_only=True)
         time.run_s(0.001)
     assert FPS_COUNTERS - 1 <= len(painted) <= FPS_COUNTERS + 1
     time.run_s(1)
     frames.request()
-    frames.request(counting=True)
+    frames.request(counters_only=True)
     time.run_s(0.001)
     before = len(painted)
-    frames.request(counting=True)
+    frames.request(counters_only=True)
     frames.request()
-    frames.request(counting=True)
+    frames.request(counters_only=True)
     time.run_s(1 / FPS)
     assert len(painted) == before + 1
 
@@ -87,7 +87,7 @@ def test_key_press_is_painted_before_the_next_telemetry_frame(time: VirtualTime)
     frames.request()
     time.run_s(0.001)
     frames.request()
-    frames.request(by_hand=True)
+    frames.request(from_input=True)
     time.run_s(1 / FPS_INPUT + 0.001)
     assert len(painted) == 2
     assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
@@ -98,7 +98,7 @@ def test_key_press_is_painted_before_the_next_telemetry_frame(time: VirtualTime)
 def test_result_of_a_key_press_is_painted_early(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
-    frames.request(by_hand=True)
+    frames.request(from_input=True)
     time.run_s(0.001)
     frames.request()
     frames.request_for_response()
@@ -110,7 +110,7 @@ def test_result_of_a_key_press_is_painted_early(time: VirtualTime) -> None:
 def test_event_without_a_key_press_uses_the_normal_rate(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
-    frames.request(by_hand=True)
+    frames.request(from_input=True)
     time.run_s(KEY_RESULT_WINDOW_S + 0.001)
     for _ in range(1000):
         frames.request_for_response()
@@ -124,7 +124,7 @@ def test_urgent_event_is_painted_at_the_input_rate(time: VirtualTime) -> None:
     frames.request()
     time.run_s(0.001)
     frames.request_for_response()
-    frames.request_for_response(news=True)
+    frames.request_for_response(urgent=True)
     time.run_s(1)
     assert len(painted) == 2
     assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
@@ -143,7 +143,7 @@ def test_key_repeats_share_frames_and_the_last_is_painted_promptly(time: Virtual
     painted: list[float] = []
     frames = clock(time, painted)
     for _ in range(30):
-        frames.request(by_hand=True)
+        frames.request(from_input=True)
         time.run_s(1 / 30)
     released_s = time.now_s - 1 / 30
     time.run_s(1)

@@ -21,7 +21,7 @@ def actions(ui: UiState, query: str = "") -> list[str]:
 
 
 def test_lab_lists_every_key_once_starting_with_partition() -> None:
-    assert sorted(actions(UiState())) == sorted(action.name for action in MODES.offered(UiState()))
+    assert sorted(actions(UiState())) == sorted(action.name for action in MODES.offered_actions(UiState()))
     assert actions(UiState())[0] == "cut"
 
 
@@ -98,7 +98,7 @@ def test_every_action_has_a_topic_a_description_and_a_label_that_fits() -> None:
         assert action.group in MODES.topics, action.name
         assert action.help, action.name
         assert 0 < len(action.label) < LABEL_CELLS, action.name
-        assert len(action.shown) < KEY_CELLS, action.name
+        assert len(action.key_label) < KEY_CELLS, action.name
 
 
 def test_selected_entry_runs_its_action_or_opens_the_command_line() -> None:

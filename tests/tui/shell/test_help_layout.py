@@ -48,7 +48,7 @@ def test_help_fits_without_truncation(screen: str, width: int, ascii: bool) -> N
         assert not line.endswith("…")
         assert "… │" not in line
         assert line.isascii() or not ascii, line
-    assert [style for row in rows for _, style in row if not sheet.known(style)] == []
+    assert [style for row in rows for _, style in row if not sheet.is_defined(style)] == []
 
 
 def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None:

@@ -15,19 +15,19 @@ REPLAY = UiState(mode="REPLAY", observer=True)
 FILLING = {"T": "n1,n2", "sides": "n1 | rest", "seconds": 3, "workload": "on"}
 
 
-@pytest.mark.parametrize("action", [a for a in MODES.actions if a.text], ids=lambda a: a.name)
+@pytest.mark.parametrize("action", [a for a in MODES.actions if a.command], ids=lambda a: a.name)
 def test_every_action_template_parses(action: Action) -> None:
-    parse(action.text.format_map(FILLING))
+    parse(action.command.format_map(FILLING))
 
 
-@pytest.mark.parametrize("choice", [c for menu in MENUS.values() for c in menu], ids=lambda c: c.text)
+@pytest.mark.parametrize("choice", [c for menu in MENUS.values() for c in menu], ids=lambda c: c.command)
 def test_every_menu_choice_parses(choice: object) -> None:
     parse(choice.text.format_map(FILLING))  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize("ui", [ARMED, OBSERVER], ids=["operator", "observer"])
 def test_no_key_is_bound_twice(ui: UiState) -> None:
-    keys = [key for action in keys_in_scope(ui) if action.who != "replay" for key in action.keys]
+    keys = [key for action in keys_in_scope(ui) if action.role != "replay" for key in action.keys]
     # `end` jumps to the newest line, or to the end of a recording. No other key is declared twice for one role.
     assert sorted(keys) == sorted(set(keys))
 
@@ -59,18 +59,18 @@ def test_danger_comes_from_the_verb_under_any_spelling() -> None:
 
 
 def test_disarmed_keyboard_allows_safe_actions() -> None:
-    allowed = {a.name for a in MODES.actions if a.who == "operator" and a.allowed(DISARMED)}
+    allowed = {a.name for a in MODES.actions if a.role == "operator" and a.is_allowed(DISARMED)}
     assert {"heal", "heal-all", "undo", "restart"} <= allowed
     assert not allowed & {"cut", "isolate", "pause", "crash", "degrade", "clock", "disk", "reset"}
 
 
 def test_disarmed_keys_are_still_listed() -> None:
-    assert MODES.by_name["crash"] in MODES.offered(DISARMED)
+    assert MODES.by_name["crash"] in MODES.offered_actions(DISARMED)
 
 
 @pytest.mark.parametrize("ui", [OBSERVER, REPLAY], ids=["observer", "recording"])
 def test_observer_has_no_key_that_sends_a_command(ui: UiState) -> None:
-    assert [a.name for a in MODES.offered(ui) if a.who == "operator"] == []
+    assert [a.name for a in MODES.offered_actions(ui) if a.role == "operator"] == []
     assert MODES.for_key("x", ui) is None
 
 

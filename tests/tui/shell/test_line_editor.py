@@ -16,13 +16,13 @@ from tui.state import Prompt
 
 
 def line(value: str, at: int = -1) -> Prompt:
-    return Prompt(":", ":", value, at=at)
+    return Prompt(":", ":", value, caret_index=at)
 
 
 def typed(prompt: Prompt, *keys: str, offers: Sequence[str] = (), past: Sequence[str] = ()) -> Prompt:
     for key in keys:
         prompt = prompt_after_key(
-            prompt, key, key if len(key) == 1 else " " if key == "space" else "", offers=offers, past=past
+            prompt, key, key if len(key) == 1 else " " if key == "space" else "", completions=offers, history=past
         )
     return prompt
 

@@ -28,7 +28,7 @@ def changes(pane: str, frames_per_s: int, kind: type[Motion] = ReducedMotion, vi
     reduced = kind(lambda: now_s, MODES)
     for frame in range(10 * frames_per_s):
         now_s, view = frame / frames_per_s, replace(view, now_us=view.now_us + 1)
-        shown = reduced.shown(pane, view)
+        shown = reduced.view_to_paint(pane, view)
         if not seen or shown is not seen[-1]:
             assert isinstance(shown, ClusterView)
             seen.append(shown)
@@ -49,27 +49,30 @@ def test_large_matrices_update_at_the_report_rate() -> None:
 
 def test_new_events_bypass_the_matrix_throttle() -> None:
     motion, view = Motion(lambda: 0.0, MODES), fifty()
-    assert motion.shown("phi", view) is view
+    assert motion.view_to_paint("phi", view) is view
     told = fold(view, e.Verdict("n1", view.now_us, "n2", True, 80, "phi", 900_000))
-    assert motion.shown("phi", told) is told
+    assert motion.view_to_paint("phi", told) is told
     later = replace(told, now_us=told.now_us + 1)
-    assert motion.shown("phi", later) is told
-    assert motion.behind
+    assert motion.view_to_paint("phi", later) is told
+    assert motion.has_delayed_update
 
 
 def test_freeze_is_shown_immediately() -> None:
     reduced = ReducedMotion(lambda: 0.0, MODES)
     moving = views.healthy()
-    assert reduced.shown("ribbon", moving) is moving
+    assert reduced.view_to_paint("ribbon", moving) is moving
     still = replace(moving, frozen=True)
-    assert reduced.shown("ribbon", still) is still
+    assert reduced.view_to_paint("ribbon", still) is still
 
 
 async def test_throttled_update_is_eventually_shown(tmp_path: Path) -> None:
     session = FakeSession()
     config = load_config({}, {"FAULTLINE_MOTION": "reduced"}, None, None)
     app = FaultlineApp(
-        session, views.healthy(), UiState(), staging=DashboardOptions([IncidentsMode(tmp_path)], config=config)
+        session,
+        views.healthy(),
+        UiState(),
+        dashboard_options=DashboardOptions([IncidentsMode(tmp_path)], config=config),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)

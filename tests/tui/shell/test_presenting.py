@@ -42,7 +42,7 @@ async def test_presentation_mode_shows_one_pane_framed_narration_and_recent_keys
 async def test_toasts_for_an_audience_last_longer_and_omit_directories(size: tuple[int, int]) -> None:
     async with dashboard(size=size) as (app, _, pilot):
         await pilot.press("B")
-        app.say("the text is in /home/ada/copied.txt")
+        app.show_toast("the text is in /home/ada/copied.txt")
         await painted(pilot)
         (shown,) = app.screen.query(Toast)
         assert shown.region.bottom <= app.screen.query_one("#narrator").region.y, "the sentence stays readable"
@@ -53,8 +53,8 @@ async def test_toasts_for_an_audience_last_longer_and_omit_directories(size: tup
 async def test_the_second_of_two_toasts_is_not_pushed_out_by_the_first() -> None:
     async with dashboard(size=(80, 24)) as (app, _, pilot):
         for length in range(48, 60):
-            app.say("x" * length)
-            app.say("trace/w2 is kept as evidence")
+            app.show_toast("x" * length)
+            app.show_toast("trace/w2 is kept as evidence")
             await painted(pilot)
             above = app.screen.query_one("#narrator").region.y
             assert max(toast.region.bottom for toast in app.screen.query(Toast)) <= above, length

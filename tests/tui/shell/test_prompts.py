@@ -70,7 +70,7 @@ def test_menu_ignores_unknown_keys(menu: str) -> None:
     bench.keyboard.do(menu)
     bench.press("z")
     assert bench.store.ui.prompt is not None
-    assert bench.store.ui.prompt.verb == menu
+    assert bench.store.ui.prompt.kind == menu
 
 
 def test_enter_keeps_the_filter_and_escape_clears_it() -> None:

@@ -13,13 +13,13 @@ from tests.tui.running_app import dashboard, painted, toasts
 from tests.tui.sample_raft_gossip import ZERO, healthy, lab, up
 from tui.app import FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
-from tui.shell.quit_dialog import LeaveScreen
+from tui.shell.quit_dialog import QuitScreen
 from tui.shell.screen import ModeScreen
 from tui.state import UiState
 
 
 def question(app: FaultlineApp) -> str:
-    assert isinstance(app.screen, LeaveScreen)
+    assert isinstance(app.screen, QuitScreen)
     return str(app.screen.query_one("#sentence", Static).content)
 
 
@@ -99,7 +99,7 @@ async def test_replay_quits_without_confirmation() -> None:
 
 
 async def test_w_waits_for_the_verdict_of_the_run() -> None:
-    async with dashboard(UiState(lab=False), view=healthy()) as (app, _, pilot):
+    async with dashboard(UiState(has_lab=False), view=healthy()) as (app, _, pilot):
         going = view_of("seed-bootstrap", seedless())
         app.context.controller(IncidentsMode).publish(going)
         await pilot.press("q")
@@ -128,7 +128,7 @@ async def test_late_screen_switch_does_not_replace_the_dialog() -> None:
         app.paint()
         app.action_help_quit()
         await painted(pilot)
-        assert isinstance(app.screen, LeaveScreen)
+        assert isinstance(app.screen, QuitScreen)
         await pilot.press("escape")
         await painted(pilot)
         assert app.screen is app._screens["gossip"]

@@ -87,10 +87,10 @@ def test_history_is_deduplicated_and_bounded() -> None:
     ui = UiState()
     for number in range(HISTORY_MAX + 5):
         ui = r.reduce(ui, r.CommandEntered(f"pause n1 {number + 1}s"))
-    assert len(ui.past) == HISTORY_MAX
-    ui = r.reduce(ui, r.CommandEntered(ui.past[3]))
-    assert len(set(ui.past)) == len(ui.past) == HISTORY_MAX
-    assert ui.past[-1] == "pause n1 9s"
+    assert len(ui.history) == HISTORY_MAX
+    ui = r.reduce(ui, r.CommandEntered(ui.history[3]))
+    assert len(set(ui.history)) == len(ui.history) == HISTORY_MAX
+    assert ui.history[-1] == "pause n1 9s"
 
 
 def test_escape_closes_one_layer_at_a_time() -> None:

@@ -22,7 +22,7 @@ def test_listener_is_called_once_per_change() -> None:
     known = store()
     heard: list[int] = []
     known.listen(lambda: heard.append(1))
-    known.act(CursorMoved(1, ("n1", "n2")))
+    known.dispatch(CursorMoved(1, ("n1", "n2")))
     known.feed((e.Heartbeat(ZERO, 0), e.Heartbeat(ZERO + 1, 0)))
     assert len(heard) == 2
 
@@ -31,8 +31,8 @@ def test_no_op_does_not_notify_listeners() -> None:
     known = store()
     heard: list[int] = []
     known.listen(lambda: heard.append(1))
-    known.act(CursorMoved(1, ()))
-    known.note(paused=False)
+    known.dispatch(CursorMoved(1, ()))
+    known.set_ui_fields(paused=False)
     assert heard == []
 
 
@@ -47,7 +47,7 @@ def test_response_is_matched_by_client_and_request() -> None:
         == []
     )
     (answer,) = known.feed((mine,))
-    assert (answer.text, answer.ok, answer.undoable) == ("isolate n1", True, True)
+    assert (answer.command, answer.ok, answer.undoable) == ("isolate n1", True, True)
     assert known.feed((mine,)) == [], "an answer is given once"
 
 
@@ -56,17 +56,17 @@ def test_rejection_stays_in_the_status_row() -> None:
     known.track_command(1, "restart n1")
     (answer,) = known.feed((e.CommandDone(ZERO, "me", 1, "restart n1", False, "n1 is running"),))
     assert not answer.ok
-    assert known.ui.last.text == "restart n1: n1 is running"
-    assert known.ui.last.failed
+    assert known.ui.status.text == "restart n1: n1 is running"
+    assert known.ui.status.failed
 
 
 def test_read_result_stays_in_the_status_row() -> None:
     known = store()
     known.track_command(1, "get colour lease")
     (answer,) = known.feed((e.CommandDone(ZERO, "me", 1, "get colour lease", True, "colour = blue (n1, revision 7)"),))
-    assert answer.asked
-    assert known.ui.last.text == answer.line == "get colour lease: colour = blue (n1, revision 7)"
-    assert not known.ui.last.failed
+    assert answer.informative
+    assert known.ui.status.text == answer.line == "get colour lease: colour = blue (n1, revision 7)"
+    assert not known.ui.status.failed
 
 
 def test_pending_commands_are_bounded() -> None:

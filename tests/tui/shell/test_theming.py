@@ -23,17 +23,17 @@ async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) 
         healthy(),
         UiState(),
         theme=config.of("theme"),
-        staging=DashboardOptions([IncidentsMode(tmp_path)], config=config, kept=tmp_path),
+        dashboard_options=DashboardOptions([IncidentsMode(tmp_path)], config=config, state_dir=tmp_path),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert app.theme == "faultline"
-        app.ground(True)
+        app.set_terminal_background(True)
         assert app.theme == "paper"
         await pilot.press("T", "down", "enter")
         chosen = app.theme
         assert chosen not in ("paper", "faultline")
-        app.ground(True)
+        app.set_terminal_background(True)
         assert app.theme == chosen
         await pilot.press("T", "home", "enter")
         assert app.theme == "paper"
@@ -43,7 +43,7 @@ async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) 
 async def test_explicit_theme_ignores_the_background() -> None:
     app = FaultlineApp(FakeSession(), healthy(), UiState(), theme="nord")
     async with app.run_test():
-        app.ground(True)
+        app.set_terminal_background(True)
         assert app.theme == "nord"
 
 

@@ -42,7 +42,7 @@ async def test_changed_lines_turn_the_previous_frame_into_the_current_one(monkey
 
 async def test_widget_over_a_pane_is_not_overwritten(monkeypatch: pytest.MonkeyPatch) -> None:
     async with dashboard(view=views.healthy(), selectors=REAL) as (app, _, pilot):
-        app.say("read this")
+        app.show_toast("read this")
         await painted(pilot)
         written: list[object] = []
         monkeypatch.setattr(app, "_display", lambda screen, update: written.append(update))

@@ -44,11 +44,11 @@ def test_title_is_written_on_change_and_restored() -> None:
     written: list[str] = []
     title = TerminalTitle(context.terminal_title, written.append)
     store.listen(title.refresh)
-    store.note(last=StatusText("crash n2"))
+    store.set_ui_fields(status=StatusText("crash n2"))
     assert written == [], "the terminal is not ours yet"
     title.activate()
-    store.note(last=StatusText("crash n3"))
-    store.note(presenting=True)
+    store.set_ui_fields(status=StatusText("crash n3"))
+    store.set_ui_fields(presenting=True)
     title.restore()
-    store.note(presenting=False)
+    store.set_ui_fields(presenting=False)
     assert written == [PUSH_TITLE, "\x1b]2;faultline: leader n3\x07", "\x1b]2;faultline\x07", POP_TITLE]

@@ -16,7 +16,7 @@ PAUSED = UiState(mode="REPLAY", paused=True)
 CHAPTERS = (
     Chapter(0, 1, ("5 nodes start", "n1 leads term 1")),
     Chapter(20 * SECOND, 50, ("n1 is killed", "n2 leads term 2 after 2.0 s without a leader")),
-    Chapter(40 * SECOND, 90, ("acked is violated",), harm=True),
+    Chapter(40 * SECOND, 90, ("acked is violated",), is_violation=True),
 )
 LED = (LeaderSpan(0, 0), LeaderSpan(2 * SECOND, 1), LeaderSpan(20 * SECOND, 0), LeaderSpan(22 * SECOND, 2))
 
@@ -53,9 +53,9 @@ def test_the_knob_goes_from_end_to_end() -> None:
 
 def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
     led = (LeaderSpan(0, 1), LeaderSpan(30 * SECOND, 0), LeaderSpan(30 * SECOND + 1_000, 2))
-    assert line(at(0, led=led))[30:32] == "▒2"
+    assert line(at(0, leader_spans=led))[30:32] == "▒2"
     crowded = tuple(Chapter(place * SECOND // 10, place, ("a fault",)) for place in range(500))
-    assert "▒" in line(at(0, led=led, chapters=crowded))[30:33]
+    assert "▒" in line(at(0, leader_spans=led, chapters=crowded))[30:33]
 
 
 @pytest.mark.parametrize("width", [60, 80, 200])
@@ -73,12 +73,12 @@ def test_chapter_row_shows_the_current_and_next_chapter() -> None:
 
 
 def test_stepped_event_replaces_the_chapter() -> None:
-    ui = UiState(mode="REPLAY", paused=True, last=StatusText("event 3 of 99: vote given, n3"), filter="vote")
+    ui = UiState(mode="REPLAY", paused=True, status=StatusText("event 3 of 99: vote given, n3"), filter="vote")
     assert lines(chapter_rows(at(25, 2), ui, 80)) == [" 2 of 3  filter vote  event 3 of 99: vote given, n3"]
 
 
 def test_recording_without_faults_is_labelled() -> None:
-    calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, calm=True))
+    calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, is_uneventful=True))
     assert lines(chapter_rows(calm, PAUSED, 80)) == [
         " 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"
     ]
@@ -86,7 +86,7 @@ def test_recording_without_faults_is_labelled() -> None:
 
 def test_timeline_shows_search_matches() -> None:
     """Matches replace chapter marks and also show at leader changes. Violations stay visible."""
-    hits = SearchMatches((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, whole=True)
+    hits = SearchMatches((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, is_complete=True)
     assert line(replace(at(30), hits=hits)) == "▒▒1━━━━━━━┼━━━━━━━━━▒▒┼2━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌┼╌╌╌╌╌"
 
 
@@ -96,8 +96,8 @@ def test_timeline_shows_search_matches() -> None:
         (None, "vote  "),
         (SearchMatches(), "vote  "),
         (SearchMatches((1,), 3), "vote, 3 matches so far  "),
-        (SearchMatches((1,), 1, whole=True), "vote, 1 match  "),
-        (SearchMatches(whole=True), "vote, no matches  "),
+        (SearchMatches((1,), 1, is_complete=True), "vote, 1 match  "),
+        (SearchMatches(is_complete=True), "vote, no matches  "),
     ],
 )
 def test_filter_match_count_is_shown(hits: SearchMatches | None, said: str) -> None:

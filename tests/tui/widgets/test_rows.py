@@ -83,7 +83,7 @@ async def test_lines_match_textual_rendering(framed: bool, no_color: str, monkey
                 (("leads", "leader"), (" ", ""), ("φ 9", "phi.9/2")),
                 ((("wide 漢字 and so on, beyond the edge"), "warn"),),
             ],
-            lit=True,
+            is_focused=True,
         )
         for crop in (Region(0, 0, 20, 6), Region(3, 1, 9, 2)):
             ours, theirs = pane.render_lines(crop), super(RowPane, pane).render_lines(crop)
@@ -137,7 +137,7 @@ async def test_a_title_that_changes_costs_one_line() -> None:
     async with OnePane(pane).run_test(size=(20, 6)):
         pane.show(plain("a", "b"), (("ONE", "title"),))
         assert pane.show(plain("a", "b"), (("TWO", "title"),)) == 1
-        assert pane.show(plain("a", "b"), (("TWO", "title"),), lit=True) == 6
+        assert pane.show(plain("a", "b"), (("TWO", "title"),), is_focused=True) == 6
 
 
 async def test_too_many_rows_are_left_out() -> None:

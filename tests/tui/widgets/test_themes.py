@@ -63,28 +63,28 @@ def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
 @pytest.mark.parametrize("view", VIEWS.values(), ids=VIEWS.keys())
 def test_every_name_that_a_pane_uses_is_a_style(view: ClusterView) -> None:
     sheet = ThemeStyles(THEMES[0])
-    assert sorted({(pane, style) for pane, style in painted(view) if not sheet.known(style)}) == []
+    assert sorted({(pane, style) for pane, style in painted(view) if not sheet.is_defined(style)}) == []
 
 
 @pytest.mark.parametrize("name", STYLES)
 def test_every_documented_style_name_is_defined(name: str) -> None:
-    assert ThemeStyles(THEMES[0]).known(name)
+    assert ThemeStyles(THEMES[0]).is_defined(name)
 
 
 def test_every_name_of_the_frame_is_a_style() -> None:
     sheet = ThemeStyles(THEMES[0])
-    ui = ui_state(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
+    ui = ui_state(marked=("n1",), filter="x", status=StatusText("heal"), undo=StatusText("cut"))
     rows = [*key_rows(MODES, ui, 120), *status_rows(VIEWS["mock-up"], ui, 120)]
     for verb in (":", "/", "cut", "degrade"):
         rows += prompt_rows(Prompt(verb, "?", "n1", (PreviewLine("a"), PreviewLine("b", "warning"))), 80, 3)
-    assert [name for name in sorted(styles_of(rows)) if not sheet.known(name)] == []
+    assert [name for name in sorted(styles_of(rows)) if not sheet.is_defined(name)] == []
 
 
 @pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
 def test_every_theme_has_every_style(theme: Theme) -> None:
     sheet = ThemeStyles(theme)
     for name in (*SIGNS, "phi.0", "phi.9", "phi.3/7", "prompt+caret", "cursor"):
-        assert sheet.known(name)
+        assert sheet.is_defined(name)
         assert sheet.style(name).bgcolor is not None, "a style brings its ground: the pane's own is not lent"
 
 
@@ -105,7 +105,7 @@ def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str
 @cache
 def written() -> frozenset[str]:
     """Return every style that panes and borders use, alone and under the cursor."""
-    ui = ui_state(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
+    ui = ui_state(marked=("n1",), filter="x", status=StatusText("heal"), undo=StatusText("cut"))
     names = {style for view in VIEWS.values() for _, style in painted(view)}
     names |= styles_of(
         [
@@ -153,5 +153,5 @@ def test_good_and_bad_differ_in_brightness_or_blue(theme: Theme) -> None:
 @pytest.mark.parametrize("name", ["phi.10", "phi.x", "phi.3/", "phi./3", "no-such-name"])
 def test_unknown_style_is_plain_and_detectable(name: str) -> None:
     sheet = ThemeStyles(THEMES[0])
-    assert not sheet.known(name)
+    assert not sheet.is_defined(name)
     assert sheet.style(name) == sheet.base

@@ -85,11 +85,11 @@ class DebuggerController(Controller):
             dashboard,
             "debug:",
             label=lambda: ":",
-            offers=lambda text: commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live),
-            explained=lambda text: commands.usage_hints(text, is_live=self._view.is_live),
-            give=lambda line: self.ask(line, read=True),
+            complete=lambda text: commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live),
+            preview=lambda text: commands.usage_hints(text, is_live=self._view.is_live),
+            run_command=lambda line: self.ask(line, read=True),
         )
-        self.prompts = {"debug:": self._line.answer, "find:": self._search.answer}
+        self.prompts = {"debug:": self._line.handle_key, "find:": self._search.answer}
         self._handlers: dict[str, Callable[[], None]] = {
             "time-back": partial(self._go_by_message, -1),
             "time-on": partial(self._go_by_message, 1),
@@ -117,7 +117,7 @@ class DebuggerController(Controller):
 
     def enter(self) -> None:
         """Start the run and select its initial step. If the run violates an invariant, show the causes."""
-        self._dashboard.begin(self._run.play(), "play")
+        self._dashboard.run_in_background(self._run.play(), "play")
         if self._view.is_live:
             self._handlers["time-end"]()
         elif self._run.initial_step:
@@ -148,7 +148,7 @@ class DebuggerController(Controller):
         self._handlers[action.name]()
 
     def _open_tab(self) -> None:
-        if not self._store.ui.lab or self._store.ui.screen == "time":
+        if not self._store.ui.has_lab or self._store.ui.screen == "time":
             self._lab.show_screen("time")
             return
         self._timeline_tab().open()
@@ -166,7 +166,7 @@ class DebuggerController(Controller):
 
         pair = selected_pair(self._store.view, self._store.ui)
         if pair is None:
-            self._dashboard.say("nothing to explain: a failure detector needs at least two nodes", bad=True)
+            self._dashboard.show_toast("nothing to explain: a failure detector needs at least two nodes", bad=True)
         else:
             self._timeline_tab().open_and_ask(f"why {pair.peer} suspected by {pair.observer}")
 
@@ -193,7 +193,7 @@ class DebuggerController(Controller):
         if click.pane == "diagram":
             for pane in self._dashboard.row_panes("diagram"):
                 self.point(click.line - 1, pane.lines_free)
-            if click.times == 2:
+            if click.click_count == 2:
                 self._open()
 
     def row_text(self) -> str:
@@ -209,7 +209,7 @@ class DebuggerController(Controller):
 
     def show_notice(self, text: str) -> None:
         if text != self._state.notice:
-            self._store.act(r.StateChanged(replace(self._state, notice=text)))
+            self._store.dispatch(r.StateChanged(replace(self._state, notice=text)))
 
     def _on_view_changed(self, view: DebugView) -> None:
         self._store.publish(view)
@@ -232,7 +232,7 @@ class DebuggerController(Controller):
     def _select(self, **fields: object) -> None:
         """Change the selection, and reset the search position and the notice."""
         self._search.cancel_queued_jumps()
-        self._store.act(
+        self._store.dispatch(
             r.StateChanged(
                 replace(self._state, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
             )
@@ -246,15 +246,15 @@ class DebuggerController(Controller):
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
         """Select a step that has already run. For a search result, `hit` is its position among `hits` matches."""
         state = selection.select_step(self._view.branch, self._state, step, message)
-        self._store.act(r.StateChanged(replace(state, reason=self._kept_reason, hit=hit, hits=hits)))
+        self._store.dispatch(r.StateChanged(replace(state, reason=self._kept_reason, hit=hit, hits=hits)))
 
     def move(self, by: int) -> None:
         """Move the selection in the WHY pane if that is focused and not empty, else in the diagram."""
         view = self._view
         ui = self._store.ui
-        if self._dashboard.pane() == "reasons":
+        if self._dashboard.focused_pane() == "reasons":
             if count := len(related.why_entries(view, ui)) or len(view.answer):
-                self._store.act(
+                self._store.dispatch(
                     r.StateChanged(replace(self._state, reason=min(max(0, self._state.reason + by), count - 1)))
                 )
                 return
@@ -268,14 +268,14 @@ class DebuggerController(Controller):
             self._select(row=row, message=0)
 
     def _focus_pane(self, pane: int) -> None:
-        self._store.act(r.PaneChosen(self._dashboard.panes(), to=pane))
+        self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=pane))
 
     def back(self) -> bool:
         """Handle escape: cancel the running command or close the innermost view. Return whether the key was used."""
         if self._run.cancel_command():
             self.show_notice("canceled before a result was found")
         elif self._store.ui.zoom:
-            self._store.act(r.FlagToggled("zoom"))
+            self._store.dispatch(r.FlagToggled("zoom"))
             self._focus_pane(DIAGRAM)
         elif self._view.command:
             self._run.clear_output()
@@ -286,11 +286,11 @@ class DebuggerController(Controller):
             self._compare()
         elif (fold := self._enclosing_fold()) is not None:
             opened = tuple(step for step in self._state.opened if step != fold)
-            self._store.act(
+            self._store.dispatch(
                 r.StateChanged(selection.select_step(self._view.branch, replace(self._state, opened=opened), fold, -1))
             )
         elif self._store.ui.filter:
-            self._store.act(r.FilterChanged(""))
+            self._store.dispatch(r.FilterChanged(""))
         else:
             return self._state.is_timeline_tab and self._lab.back()
         return True
@@ -322,7 +322,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         row = selection.row(view, ui)
-        why_focused = self._dashboard.pane() == "reasons"
+        why_focused = self._dashboard.focused_pane() == "reasons"
         if why_focused and (view.command or row is None or row.kind != FOLD):
             if reasons := related.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
@@ -332,11 +332,11 @@ class DebuggerController(Controller):
             self._select(opened=(*self._state.opened, row.step), message=0)
         elif not ui.zoom:
             self._focus_pane(MESSAGE)
-            self._store.act(r.FlagToggled("zoom"))
+            self._store.dispatch(r.FlagToggled("zoom"))
 
     def _order_by_side(self) -> None:
         if shown_nodes.partitions(self._view.branch):
-            self._store.act(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
+            self._store.dispatch(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
         else:
             self.show_notice("this run has no partition to sort the nodes by")
 
@@ -344,7 +344,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         if len(shown_nodes.voters(view.branch)) < len(view.branch.nodes):
-            self._store.act(r.StateChanged(replace(self._state, voters=not shown_nodes.only_voters(view, ui))))
+            self._store.dispatch(r.StateChanged(replace(self._state, voters=not shown_nodes.only_voters(view, ui))))
         else:
             self.show_notice("all nodes are voters: there are none to hide")
 
@@ -385,7 +385,7 @@ class DebuggerController(Controller):
         """Focus the WHY pane. If it is already focused, replace a command's output with the selected row's causes."""
         branch = self._view.branch
         row = selection.row(self._view, self._store.ui)
-        if self._view.command and self._dashboard.pane() != "reasons":
+        if self._view.command and self._dashboard.focused_pane() != "reasons":
             pass
         elif row is not None and is_violation_row(row):
             self.ask("why violation", read=True)
@@ -412,7 +412,7 @@ class DebuggerController(Controller):
         number = selection.message(self._view, self._store.ui)
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
-        self._dashboard.begin(self._run_command(line, read=read), COMMAND_TASK)
+        self._dashboard.run_in_background(self._run_command(line, read=read), COMMAND_TASK)
 
     async def _run_command(self, line: str, *, read: bool) -> None:
         """Run a command, select its destination, and run the new branch if the command switched branches."""
@@ -428,10 +428,10 @@ class DebuggerController(Controller):
         elif destination is not None:
             self.go(destination.step, destination.message)
         if self._view.answer is not answer:
-            self._store.act(r.StateChanged(replace(self._state, reason=0)))
+            self._store.dispatch(r.StateChanged(replace(self._state, reason=0)))
             if read and self._view.command:
                 self._focus_pane(WHY)
-        if destination is not None and not self._view.command and self._dashboard.pane() == "reasons":
+        if destination is not None and not self._view.command and self._dashboard.focused_pane() == "reasons":
             self._focus_pane(DIAGRAM)  # the command only moved the selection
         if self._state.source == "lab" and any(
             isinstance(reason.claim, TraceIncomplete) for reason in self._view.reasons
@@ -467,7 +467,7 @@ class DebuggerController(Controller):
                 else "no branch to compare with: press d to drop the selected message in a new branch"
             )
             return
-        self._store.act(r.StateChanged(replace(self._state, compares=not self._state.compares)))
+        self._store.dispatch(r.StateChanged(replace(self._state, compares=not self._state.compares)))
         if self._state.compares:
             self.ask(f"compare {other.name}")
         else:

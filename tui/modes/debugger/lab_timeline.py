@@ -175,7 +175,7 @@ def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
         run.add_event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE))
     for active in view.faults.values():
         run.add_event(replace(active.fault, at_us=earlier_us))
-    for check in view.lights.values():
+    for check in view.checks.values():
         run.add_event(replace(check, at_us=earlier_us))
     if view.group is not None:
         run.add_event(view.group)

@@ -52,7 +52,7 @@ class LiveDebugRun:
                 began_s = time.monotonic()
                 self._update_view(branches=(await asyncio.to_thread(self._build_branch),))
                 wait_s = max(wait_s, _TIME_SHARE * (time.monotonic() - began_s))
-            frozen_s = self._debugger.view.stood_us // SECOND
+            frozen_s = self._debugger.view.freeze_duration_us // SECOND
             source = f"{STATUS_FROZEN} {frozen_s} s" if self._debugger.view.frozen else STATUS_RUNNING
             if source != self.view.source:
                 self._update_view(source=source)

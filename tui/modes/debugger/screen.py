@@ -31,7 +31,7 @@ class TimeScreen(ModeScreen):
     OTHER = Pane("other", "TIMELINE")
     VIEW = DebugView
     TITLE = "time_title"
-    PULSE = "time_state"
+    SUMMARY = "time_state"
     NARRATOR = "time_sentence"
     _compared: tuple[Branch, Branch] | None = None
     _shows_output = _why_focused = _why_has_entries = False
@@ -94,9 +94,9 @@ class TimeScreen(ModeScreen):
         closes: Row = (("   esc ", "key"), ("close", "dim")) if self.has_class("-answers") else ()
         return ((("   ↑↓", "key"),) if self._shows_output else (("   ↑↓ enter ", "key"), ("jump", "dim"))) + closes
 
-    def _frame_rows(self, view: View, ui: UiState, position: Position | None) -> int:
-        line = self._bar("timeline")
-        return super()._frame_rows(view, ui, position) + line.show(
+    def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
+        line = self._find_widget("timeline")
+        return super()._paint_bars(view, ui, position) + line.show(
             self._painter.rows("time_line", view, ui, line.cells, 1)
         )
 

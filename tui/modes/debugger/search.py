@@ -39,17 +39,17 @@ class SearchController:
     def open(self) -> None:
         last = self._store.ui.filter
         preview = hints(SEARCH_HINT, *((f"Press enter to search for '{last}' again.",) if last else ()))
-        self._store.act(r.PromptOpened(Prompt("find:", "/", "", preview)))
+        self._store.dispatch(r.PromptOpened(Prompt("find:", "/", "", preview)))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the search prompt."""
         if key != "enter":
-            self._store.act(
+            self._store.dispatch(
                 r.PromptKeyTyped(key, character, commands.complete_pattern(prompt.value) if key == "tab" else ())
             )
             return
-        self._store.act(r.PromptClosed())
-        self._store.act(r.FilterChanged(prompt.value.strip() or self._store.ui.filter))
+        self._store.dispatch(r.PromptClosed())
+        self._store.dispatch(r.FilterChanged(prompt.value.strip() or self._store.ui.filter))
         if self._store.ui.filter:
             self.jump_to_match(1, inclusive=True)
 
@@ -89,7 +89,7 @@ class SearchController:
                 else self._elections_and_faults()
             )
         except UsageError as error:
-            self._store.act(r.FilterChanged(""))
+            self._store.dispatch(r.FilterChanged(""))
             self._navigator.show_notice(str(error))
             return False
         targets = list(dict.fromkeys(targets))

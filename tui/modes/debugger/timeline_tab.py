@@ -69,18 +69,18 @@ class TimelineTab:
     def open(self) -> None:
         """Show the timeline of the lab or replay, or report why there is none."""
         if not self._not_opening.is_set():
-            self._dashboard.say(LOADING)
+            self._dashboard.show_toast(LOADING)
         elif isinstance(self._session, Playback):
             self._open_replay(self._session)
         elif isinstance(self._session, TracedSession) and self._store.view.lab is not None:
             self._open_lab(self._session)
         else:
-            self._dashboard.say("no timeline: this session has no messages", bad=True)
+            self._dashboard.show_toast("no timeline: this session has no messages", bad=True)
 
     def open_and_ask(self, question: str) -> None:
         """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
         self.open()
-        self._dashboard.begin(self._ask_when_shown(question, self._store.view), "timeline")
+        self._dashboard.run_in_background(self._ask_when_shown(question, self._store.view), "timeline")
 
     async def _ask_when_shown(self, question: str, view: ClusterView) -> None:
         """Ask once the timeline has steps. `view` is the moment of the question: a replay plays on while it loads."""
@@ -120,7 +120,7 @@ class TimelineTab:
             self._trace.restart()
 
     def _show(self) -> None:
-        self._store.act(r.ScreenChosen("time", self._dashboard.panes()))
+        self._store.dispatch(r.ScreenChosen("time", self._dashboard.pane_count()))
 
     def _show_when_ready(self, prepare: Callable[[], Coroutine[Any, Any, bool]]) -> None:
         """Show the timeline if `prepare` succeeds, unless the user has moved on in the meantime."""
@@ -134,21 +134,21 @@ class TimelineTab:
             finally:
                 self._not_opening.set()
 
-        self._dashboard.begin(show(), "timeline")
+        self._dashboard.run_in_background(show(), "timeline")
 
     # ---- a replay ---------------------------------------------------------------------------------------------------
 
     def _open_replay(self, playback: Playback) -> None:
         async def load() -> bool:
             run = await asyncio.to_thread(load_recorded_timeline, playback.recording.path)
-            self._store.act(r.StateChanged(DebuggerState(source="replay")))
+            self._store.dispatch(r.StateChanged(DebuggerState(source="replay")))
             self._debugger.attach(run)
             return True
 
         if not playback.recording.has_turns:
-            self._dashboard.say("no timeline: this lab was recorded without :messages on", bad=True)
+            self._dashboard.show_toast("no timeline: this lab was recorded without :messages on", bad=True)
         elif not self._debugger.has_run:
-            self._dashboard.say(LOADING)
+            self._dashboard.show_toast(LOADING)
             self._show_when_ready(load)
         else:
             self._show()
@@ -163,29 +163,31 @@ class TimelineTab:
         if trace.has_messages:
             self._show()
         elif view.closed:
-            self._dashboard.say("no timeline: the lab stopped before tracing started", bad=True)
+            self._dashboard.show_toast("no timeline: the lab stopped before tracing started", bad=True)
         elif view.frozen:
-            self._dashboard.say("no messages traced yet: resume the frozen lab, then press 4", bad=True)
+            self._dashboard.show_toast("no messages traced yet: resume the frozen lab, then press 4", bad=True)
         elif self._store.ui.observer:
             self._show_when_ready(lambda: self._wait_for_messages(trace))
         else:
             self._show()
-            self._store.act(r.StateChanged(DebuggerState(source="lab", notice=TRACING_STARTED)))
-        self._dashboard.begin(trace.refresh(), "timeline")
+            self._store.dispatch(r.StateChanged(DebuggerState(source="lab", notice=TRACING_STARTED)))
+        self._dashboard.run_in_background(trace.refresh(), "timeline")
 
     async def _wait_for_messages(self, trace: LabTimeline) -> bool:
         for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_S)):
             if trace.has_messages:
                 return True
             await asyncio.sleep(FIRST_DRAW_S)
-        self._dashboard.say("no timeline: tracing is off; an operator can start it by pressing 4", bad=True)
+        self._dashboard.show_toast("no timeline: tracing is off; an operator can start it by pressing 4", bad=True)
         return False
 
     def _start_trace(self, session: TracedSession) -> LabTimeline:
         """Create the lab's trace, subscribe it to events and message reports, and attach it to the debugger."""
         store = self._store
-        trace = self._trace = LabTimeline(lambda: store.view, lambda: store.ui.screen == "time", self._lab.ask)
-        store.act(r.StateChanged(DebuggerState(source="lab")))
+        trace = self._trace = LabTimeline(
+            lambda: store.view, lambda: store.ui.screen == "time", self._lab.validate_and_send
+        )
+        store.dispatch(r.StateChanged(DebuggerState(source="lab")))
         self._debugger.attach(trace)
         update_screen = trace.changed
 
@@ -193,12 +195,12 @@ class TimelineTab:
             state = self._selection_after(view)
             update_screen(view)
             if state != store.ui.of(DebuggerState):
-                store.act(r.StateChanged(state))
+                store.dispatch(r.StateChanged(state))
 
         trace.changed = changed
         store.listen_to_events(trace.add_events)
         session.subscribe_to_trace(trace.add_reports)
-        self._dashboard.begin(trace.play(), "timeline")
+        self._dashboard.run_in_background(trace.play(), "timeline")
         return trace
 
     def _selection_after(self, new: DebugView) -> DebuggerState:

@@ -84,7 +84,7 @@ class DemoController(Controller):
     def enter(self) -> None:
         """Show the first question and start the clock."""
         self._go_to_incident(0)
-        self._dashboard.begin(self._run_clock(), "clock")
+        self._dashboard.run_in_background(self._run_clock(), "clock")
 
     def do(self, action: Action, key: str = "") -> None:
         """Handle an action. Any unrelated key cancels a pending quit confirmation or closes the agenda."""
@@ -100,7 +100,7 @@ class DemoController(Controller):
         self._handlers[action.name]()
 
     def _set_state(self, demo: DemoState) -> None:
-        self._store.act(r.StateChanged(demo))
+        self._store.dispatch(r.StateChanged(demo))
 
     async def _run_clock(self) -> None:
         """Advance the demo's clocks and check the current run, once per second."""
@@ -116,7 +116,7 @@ class DemoController(Controller):
         reason = self._diagnose_run()
         if reason and self._recorded_request != self._latest_request:
             self._recorded_request = self._latest_request
-            self._dashboard.begin(self._replace_by_recording(reason), "recorded")
+            self._dashboard.run_in_background(self._replace_by_recording(reason), "recorded")
 
     def _diagnose_run(self) -> str:
         """Return the problem with a run whose step has been reached, or "" if there is none."""
@@ -148,7 +148,7 @@ class DemoController(Controller):
             pair = await self._runs.find_recorded_pair(self._demo.slug)
         except UsageError:
             return  # no recording; the narrator already reports the result and how to retry
-        self._dashboard.say(f"{reason}; showing a recording instead")
+        self._dashboard.show_toast(f"{reason}; showing a recording instead")
         self._latest_request += 1
         self._recorded_request = self._latest_request
         await self._play_if_latest(pair, self._latest_request)
@@ -203,7 +203,7 @@ class DemoController(Controller):
         """Start the incident `by` positions from the current one. 0 restarts the current incident."""
         demo = self._demo
         if not 0 <= demo.index + by < len(demo.slugs):
-            self._dashboard.say(
+            self._dashboard.show_toast(
                 "this is the last incident: press q to quit" if by > 0 else "this is the first incident"
             )
             return
@@ -217,7 +217,7 @@ class DemoController(Controller):
             )
         )
         self._latest_request += 1
-        self._dashboard.begin(self._set_up(self._latest_request), "pair")
+        self._dashboard.run_in_background(self._set_up(self._latest_request), "pair")
 
     async def _set_up(self, request: int) -> None:
         """Set up both runs once the previous pair has stopped. Do nothing if a newer request has arrived."""
@@ -250,7 +250,7 @@ class DemoController(Controller):
         """Replace the live runs with the latest good recording."""
         self._latest_request += 1
         self._recorded_request = self._latest_request  # a recording has no fallback
-        self._dashboard.begin(self._show_recorded(self._latest_request), "recorded")
+        self._dashboard.run_in_background(self._show_recorded(self._latest_request), "recorded")
 
     async def _show_recorded(self, request: int) -> None:
         # Without a recording this raises, and the live runs continue.
@@ -282,6 +282,6 @@ class DemoController(Controller):
             or self._store.get(IncidentView).running_sides
             or self._store.get(IncidentView).queued_sides
         ):
-            self._dashboard.leave()
+            self._dashboard.request_quit()
         else:
             self._set_state(replace(self._demo, quit_pending=True))

@@ -20,7 +20,7 @@ class DemoMode(Mode["DemoController"]):
     name = "demo"
     screens = {"demo": "tui.modes.demo.screen:DemoScreen"}
     for_audience = True
-    curves = frozenset({"stage"})
+    animated_panes = frozenset({"stage"})
     panes = {
         "stage_sentence": "tui.modes.demo.panes.narrator",
         "stage": "tui.modes.demo.panes.stage",

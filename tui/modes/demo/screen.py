@@ -16,11 +16,11 @@ class DemoScreen(ModeScreen):
     PANES = (Pane("stage", ""),)
     VIEW = IncidentView
     TITLE = "stage_title"
-    PULSE = "stage_steps"
+    SUMMARY = "stage_steps"
     NARRATOR = "stage_sentence"
 
     def body(self) -> ComposeResult:
-        yield self._pane("stage")
+        yield self._create_bar("stage")
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)

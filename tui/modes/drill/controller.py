@@ -72,12 +72,12 @@ class DrillController(Controller):
             dashboard,
             "drill:",
             label=lambda: ":",
-            offers=drill.complete,
-            explained=lambda text: hints(*drill.explain(text)),
-            give=self._execute_typed_line,
+            complete=drill.complete,
+            preview=lambda text: hints(*drill.explain(text)),
+            run_command=self._execute_typed_line,
         )
         self.prompts = {
-            "drill:": self._command_line.answer,
+            "drill:": self._command_line.handle_key,
             "summary:": self._on_summary_key,
             "resolve-summary:": self._on_resolve_summary_key,
         }
@@ -99,7 +99,7 @@ class DrillController(Controller):
             "apply-and-stay": lambda: self._submit_dialog(stay=True) if self._state.dialog == "mitigate" else None,
             "previous-value": partial(self._cycle_value, -1),
             "next-value": partial(self._cycle_value, 1),
-            "write-summary": lambda: store.act(
+            "write-summary": lambda: store.dispatch(
                 r.PromptOpened(Prompt("summary:", "Summary:", self._view.summary, hints(SUMMARY_HINT)))
             ),
             "close-dialog": self._close_dialog,
@@ -141,11 +141,11 @@ class DrillController(Controller):
             and self._requested_batch != batch.number
         ):
             self._requested_batch = batch.number
-            self._dashboard.begin(self._drill.load_batch(batch.number), "read")
+            self._dashboard.run_in_background(self._drill.load_batch(batch.number), "read")
 
     def enter(self) -> None:
         """Start a drill."""
-        self._dashboard.begin(self._drill.run(), "drill")
+        self._dashboard.run_in_background(self._drill.run(), "drill")
 
     def do(self, action: Action, key: str = "") -> None:
         if action.name != "select-root-cause":
@@ -154,22 +154,22 @@ class DrillController(Controller):
             self._select_option(LETTERS.index(key[-1].upper()))
 
     def _update_state(self, **fields: object) -> None:
-        self._store.act(r.StateChanged(replace(self._state, **fields)))
+        self._store.dispatch(r.StateChanged(replace(self._state, **fields)))
 
     def _execute_line(self, line: str) -> bool:
         """Submit a command and show its result. Return whether it was accepted."""
         try:
             effect = self._drill.execute(line)
         except UsageError as error:
-            self._dashboard.say(str(error), bad=True)
+            self._dashboard.show_toast(str(error), bad=True)
             return False
         verb, argument = split_command(line)
         if verb == Verb.HINT:
-            self._dashboard.say(f"hint shown in the ALERTS pane (−{self._view.hint_cost} points)")
+            self._dashboard.show_toast(f"hint shown in the ALERTS pane (−{self._view.hint_cost} points)")
         elif verb == Verb.DIAGNOSE:
-            self._dashboard.say("diagnosis submitted; you can change it at any time")
+            self._dashboard.show_toast("diagnosis submitted; you can change it at any time")
         elif effect:
-            self._dashboard.say(f"{' '.join(filter(None, (command_name(verb), argument)))}: {effect}")
+            self._dashboard.show_toast(f"{' '.join(filter(None, (command_name(verb), argument)))}: {effect}")
         return True
 
     def _acknowledge(self) -> None:
@@ -183,9 +183,9 @@ class DrillController(Controller):
         state = self._state
         if state.dialog:
             self._select_option(state.dialog_index + by)
-        elif self._dashboard.pane() in SCROLLING_PANES:
+        elif self._dashboard.focused_pane() in SCROLLING_PANES:
             self._scroll(by)
-        elif self._dashboard.pane() == "log":
+        elif self._dashboard.focused_pane() == "log":
             count = len(log.lines(self._view, store.ui))
             index = max(0, log.selected_index(self._view, store.ui) + by)
             self._keep_current_batch()
@@ -193,7 +193,7 @@ class DrillController(Controller):
         elif names := self._row_names():
             selected = (
                 changes.selected_index(self._view, store.ui)
-                if self._dashboard.pane() == "changes"
+                if self._dashboard.focused_pane() == "changes"
                 else selected_name_index(store.ui, names)
             )
             self._update_state(selected_name=names[min(max(0, selected + by), len(names) - 1)])
@@ -202,23 +202,23 @@ class DrillController(Controller):
         """Scroll the focused pane, stopping at the end so that scrolling back takes effect at once."""
         view = self._view
         ui = self._store.ui
-        name = self._dashboard.pane()
+        name = self._dashboard.focused_pane()
         for row_pane in self._dashboard.row_panes(name):
             lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), row_pane.cells, ALL_LINES)
-            self._store.act(r.Scrolled(min(by, max(0, len(lines) - row_pane.lines_free) - ui.scroll)))
+            self._store.dispatch(r.Scrolled(min(by, max(0, len(lines) - row_pane.lines_free) - ui.scroll)))
 
-    def to_newest(self) -> None:
+    def jump_to_newest(self) -> None:
         """Select the last row. In the log of the newest batch, also resume following new lines."""
         self.move(ALL_LINES)
         newest = self._view.batches[-1:]
-        if self._dashboard.pane() == "log" and newest and self._state.batch == newest[0].number:
+        if self._dashboard.focused_pane() == "log" and newest and self._state.batch == newest[0].number:
             self._update_state(batch=0)
 
     def _row_names(self) -> list[str]:
         """Return the names of the selectable rows in the focused pane."""
         view = self._view
         ui = self._store.ui
-        match self._dashboard.pane():
+        match self._dashboard.focused_pane():
             case "batch_metrics":
                 return [metric.name for metric in metrics.sorted_metrics(view)]
             case "processes":
@@ -237,8 +237,8 @@ class DrillController(Controller):
         """Handle escape: clear the log filter, else return to the newest batch. Return whether the key was used."""
         if self._store.ui.zoom:
             return False
-        if is_log_filtered(self._store.ui) and self._dashboard.pane() != "processes":
-            self._store.act(r.FilterChanged(""))
+        if is_log_filtered(self._store.ui) and self._dashboard.focused_pane() != "processes":
+            self._store.dispatch(r.FilterChanged(""))
             self._update_state(process_filter="", log_index=-1)
             return True
         if self._state.batch:
@@ -256,11 +256,11 @@ class DrillController(Controller):
         newest = index == len(numbers) - 1
         self._update_state(batch=0 if newest and by > 0 else numbers[index], log_index=-1)
         if not newest:
-            self._dashboard.begin(self._drill.load_batch(numbers[index]), "read")
+            self._dashboard.run_in_background(self._drill.load_batch(numbers[index]), "read")
 
     def _show_log(self, text: str = "", process: str = "") -> None:
-        self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
-        self._store.act(r.FilterChanged(text))
+        self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=LOG_PANE))
+        self._store.dispatch(r.FilterChanged(text))
         self._update_state(process_filter=process, log_index=-1)
 
     def _follow(self) -> None:
@@ -269,7 +269,7 @@ class DrillController(Controller):
         ui = self._store.ui
         names = self._row_names()
         self._keep_current_batch()
-        match self._dashboard.pane():
+        match self._dashboard.focused_pane():
             case "batch_metrics" if names:
                 self._show_log(names[selected_name_index(ui, names)])
             case "processes" if names:
@@ -277,32 +277,32 @@ class DrillController(Controller):
             case "log" if name := log.followable_id(view, ui):
                 self._show_log(name)
             case "log" if log.line(view, ui) is None:
-                self._dashboard.say("no log line selected", bad=True)
+                self._dashboard.show_toast("no log line selected", bad=True)
             case "log":
-                self._dashboard.say("no other process logged an ID from this line")
+                self._dashboard.show_toast("no other process logged an ID from this line")
             case _:
                 self._show_log()
 
     def _search(self) -> None:
-        self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
-        self._store.act(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(SEARCH_HINT))))
+        self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=LOG_PANE))
+        self._store.dispatch(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(SEARCH_HINT))))
 
     def _pin(self) -> None:
         """Pin the file of the selected log line. If the log is not focused, only focus it."""
         line = log.line(self._view, self._store.ui)
         if self._store.ui.pane != LOG_PANE:
-            self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
-            self._dashboard.say("select a log line with ↑ ↓, then press e to pin its file")
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=LOG_PANE))
+            self._dashboard.show_toast("select a log line with ↑ ↓, then press e to pin its file")
         elif line is None:
-            self._dashboard.say("no log line selected", bad=True)
+            self._dashboard.show_toast("no log line selected", bad=True)
         elif self._execute_line(f"pin {line.file}"):
-            self._dashboard.say(f"pinned {line.file} as evidence")
+            self._dashboard.show_toast(f"pinned {line.file} as evidence")
 
     def _restart(self) -> None:
         """Restart the selected process. If the process list is not focused, only focus it."""
         if self._store.ui.pane != PROCESSES_PANE:
-            self._store.act(r.PaneChosen(self._dashboard.panes(), to=PROCESSES_PANE))
-            self._dashboard.say("select a process with ↑ ↓, then press r to restart it")
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=PROCESSES_PANE))
+            self._dashboard.show_toast("select a process with ↑ ↓, then press r to restart it")
         elif names := self._row_names():
             self._execute_line(f"restart {names[selected_name_index(self._store.ui, names)]}")
 
@@ -313,10 +313,10 @@ class DrillController(Controller):
         view = self._view
         pane = self._store.ui.pane
         if dialog in ("hint", "resolve") and not view.pages:
-            self._dashboard.say("you have not been paged yet")
+            self._dashboard.show_toast("you have not been paged yet")
             return
         index = (view.diagnosis_index or 0) if dialog == "diagnose" else 0
-        self._store.act(r.PaneChosen(1, to=1))
+        self._store.dispatch(r.PaneChosen(1, to=1))
         self._update_state(dialog=dialog, previous_pane=pane)
         self._select_option(index)
 
@@ -348,11 +348,15 @@ class DrillController(Controller):
             case "mitigate" if view.settings:
                 setting = view.settings[state.dialog_index]
                 if state.dialog_value == setting.current:
-                    self._dashboard.say(f"{setting.name} is already {setting.current}; select another value with ← →")
+                    self._dashboard.show_toast(
+                        f"{setting.name} is already {setting.current}; select another value with ← →"
+                    )
                     return
                 line = f"mitigate {setting.name} {state.dialog_value}"
             case "resolve" if not view.summary:
-                self._store.act(r.PromptOpened(Prompt("resolve-summary:", "Summary:", "", hints(RESOLVE_SUMMARY_HINT))))
+                self._store.dispatch(
+                    r.PromptOpened(Prompt("resolve-summary:", "Summary:", "", hints(RESOLVE_SUMMARY_HINT)))
+                )
                 return
             case _:
                 line = state.dialog  # the hint and resolve dialogs are named after their commands
@@ -369,14 +373,14 @@ class DrillController(Controller):
     def _close_dialog(self) -> None:
         pane = self._state.previous_pane
         self._update_state(dialog="")
-        self._store.act(r.PaneChosen(1, to=pane))
+        self._store.dispatch(r.PaneChosen(1, to=pane))
 
     def _on_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the summary prompt."""
         if key != "enter":
-            self._store.act(r.PromptKeyTyped(key, character))
+            self._store.dispatch(r.PromptKeyTyped(key, character))
             return
-        self._store.act(r.PromptClosed())
+        self._store.dispatch(r.PromptClosed())
         if prompt.value.strip():
             self._execute_line(f"note {prompt.value.strip()}")
 
@@ -393,7 +397,7 @@ class DrillController(Controller):
         verb, rest = split_command(line)
         match verb:
             case "ps":
-                self._store.act(r.PaneChosen(self._dashboard.panes(), to=PROCESSES_PANE))
+                self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=PROCESSES_PANE))
             case "find":
                 self._show_log(rest)
             case "log":
@@ -402,7 +406,7 @@ class DrillController(Controller):
             case "settings":
                 self._open_dialog("mitigate")
             case "changes":
-                self._store.act(r.PaneChosen(self._dashboard.panes(), to=CHANGES_PANE))
+                self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=CHANGES_PANE))
             case "causes":
                 self._open_dialog("diagnose")
             case _:
@@ -410,6 +414,6 @@ class DrillController(Controller):
 
     def _write_post_mortem(self) -> None:
         try:
-            self._dashboard.say(f"wrote {self._drill.write_post_mortem()}")
+            self._dashboard.show_toast(f"wrote {self._drill.write_post_mortem()}")
         except OSError as error:
-            self._dashboard.say(f"cannot write {error.filename}: {error.strerror}", bad=True)
+            self._dashboard.show_toast(f"cannot write {error.filename}: {error.strerror}", bad=True)

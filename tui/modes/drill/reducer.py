@@ -41,7 +41,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
 
 def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
     """Clear the selected row when another pane is focused or the search text is edited."""
-    is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.verb == "/"
+    is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.kind == "/"
     if ui.pane != before.pane or (is_searching and ui.prompt is not before.prompt):
         return ui.changed(DrillState, log_index=-1, selected_name="")
     return ui

@@ -36,7 +36,7 @@ class ConsoleScreen(ModeScreen):
     PANES = tuple(Pane(name, TITLES[name]) for name in PANES)
     VIEW = DrillView
     TITLE = "drill_title"
-    PULSE = "batches"
+    SUMMARY = "batches"
     NARRATOR = "console_narrator"
     _dialog = ""
     _older_batch = 0  # number of the batch shown, if it is not the newest
@@ -126,7 +126,7 @@ class DebriefScreen(ModeScreen):
     )
     VIEW = DrillView
     TITLE = "drill_title"
-    PULSE = "batches"
+    SUMMARY = "batches"
     NARRATOR = "debrief_narrator"
 
     def body(self) -> ComposeResult:

@@ -56,15 +56,15 @@ class IncidentController(Controller):
             dashboard,
             "run:",
             label=lambda: f"{variant_name(self._state.side)}:",
-            offers=lambda text: commands.completions(self._view, self._state.side, text),
-            explained=lambda text: commands.preview_lines(self._view, self._state.side, text),
-            give=self.send_command,
+            complete=lambda text: commands.completions(self._view, self._state.side, text),
+            preview=lambda text: commands.preview_lines(self._view, self._state.side, text),
+            run_command=self.send_command,
         )
         self._search = IncidentSearch(store, self._go_to)
         self.prompts = {
             SEARCH_VERB: self._search.answer,
-            "run-pause": self._pause_prompt.answer,
-            "run:": self._command_line.answer,
+            "run-pause": self._pause_prompt.handle_key,
+            "run:": self._command_line.handle_key,
             WRITE_VERB: self._handle_editor_key,
         }
 
@@ -76,7 +76,7 @@ class IncidentController(Controller):
         return IncidentRuns(
             self._runs_dir,
             self.publish,
-            lambda text, is_error: self._dashboard.say(text, bad=is_error),
+            lambda text, is_error: self._dashboard.show_toast(text, bad=is_error),
             self._defaults or RunDefaults(),
         )
 
@@ -102,7 +102,7 @@ class IncidentController(Controller):
     # ---- text for the shell -----------------------------------------------------------------------------------------
 
     def row_text(self) -> str:
-        pane = self._dashboard.pane()
+        pane = self._dashboard.focused_pane()
         if pane == "incident_verdict" and (records := self._records()):
             outcome = self._view.runs[self._state.side].outcome
             assert outcome is not None, "only a finished run has records"
@@ -131,7 +131,9 @@ class IncidentController(Controller):
             short_label="Wait",
             hint="wait",
             explanation="Press w to wait for the verdict and then quit.",
-            begin=lambda: self._dashboard.say("waiting for the verdict before quitting; press q for other options"),
+            begin=lambda: self._dashboard.show_toast(
+                "waiting for the verdict before quitting; press q for other options"
+            ),
             is_done=lambda: self._view.running_view is None,
         )
         return QuitNotice(describe_interrupted_runs(self._view), wait)
@@ -142,15 +144,15 @@ class IncidentController(Controller):
         """Show the catalog. When entering from another mode while a manual run waits for input, show that run."""
         running = self._view.running_view
         if self._store.ui.screen not in SCREENS:
-            self._store.note(last=StatusText())  # the last action belongs to the previous mode
+            self._store.set_ui_fields(status=StatusText())  # the last action belongs to the previous mode
             if running is not None and running.awaits_input:
-                self._store.act(SelectionChanged("slug", running.slug))
+                self._store.dispatch(SelectionChanged("slug", running.slug))
                 self._load_selected_incident()
                 self._show_screen("run")
                 return
         self._select_initial_incident()
         self._show_screen("incidents")
-        self._dashboard.begin(self._load(), "list")
+        self._dashboard.run_in_background(self._load(), "list")
 
     def watch(self, side: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
         """Start one run immediately, for `run --watch`. `settings` are given as NAME=VALUE."""
@@ -164,7 +166,7 @@ class IncidentController(Controller):
                 self.runs.override_setting(slug, side, name, value)
             await self.runs.run(slug, (side,), without=without)
 
-        self._dashboard.begin(begin(), "watch")
+        self._dashboard.run_in_background(begin(), "watch")
 
     def open_finished_run(self, run_dir: Path) -> None:
         """Open a finished run from its directory."""
@@ -172,18 +174,18 @@ class IncidentController(Controller):
         async def open_run() -> None:
             await self.runs.load_catalog()
             await self.runs.open(run_dir)
-            self._store.act(SelectionChanged("slug", self._view.slug))
+            self._store.dispatch(SelectionChanged("slug", self._view.slug))
             first = next(iter(self._view.runs))
-            self._store.act(SelectionChanged("side", first if self._view.differences is None else SIDES[0]))
+            self._store.dispatch(SelectionChanged("side", first if self._view.differences is None else SIDES[0]))
 
-        self._dashboard.begin(open_run(), "visit")
+        self._dashboard.run_in_background(open_run(), "visit")
 
     def _select_initial_incident(self) -> None:
         """Select an incident before the catalog has loaded, so that the next key already has a target."""
         self.runs.publish_preliminary_catalog()
         catalog = self._view.catalog
         if self._state.slug not in {entry.slug for entry in catalog}:
-            self._store.act(SelectionChanged("slug", catalog[0].slug))
+            self._store.dispatch(SelectionChanged("slug", catalog[0].slug))
         self.runs.select(self._state.slug)
 
     async def _load(self) -> None:
@@ -197,14 +199,14 @@ class IncidentController(Controller):
         if self._store.ui.screen == "run":
             self.enter()
             return True
-        if self._store.ui.screen == "incidents" and self._store.ui.lab:
+        if self._store.ui.screen == "incidents" and self._store.ui.has_lab:
             self._show_screen(HOME_SCREEN)
             return True
         return False
 
     def _show_screen(self, screen: str) -> None:
         if self._store.ui.screen != screen:
-            self._store.act(r.ScreenChosen(screen, 1))
+            self._store.dispatch(r.ScreenChosen(screen, 1))
 
     # ---- selection --------------------------------------------------------------------------------------------------
 
@@ -213,19 +215,19 @@ class IncidentController(Controller):
         ui = self._store.ui
         view = self._view
         if ui.screen == "incidents":
-            if self._dashboard.pane() == "incident_details":
-                self._store.act(r.Scrolled(by))
+            if self._dashboard.focused_pane() == "incident_details":
+                self._store.dispatch(r.Scrolled(by))
             else:
                 self._move_selection("slug", tuple(entry.slug for entry in view.catalog), by)
                 self._load_selected_incident()
         elif self._scroll_table(by):
             return
-        elif self._dashboard.pane() == "toggles":
+        elif self._dashboard.focused_pane() == "toggles":
             self._move_selection("setting", tuple(setting.name for setting in view.settings), by)
-        elif self._dashboard.pane() == "incident_verdict":
+        elif self._dashboard.focused_pane() == "incident_verdict":
             outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
-            self._store.act(
+            self._store.dispatch(
                 SelectionChanged("violation_index", min(max(0, self._state.violation_index + by), max(0, count - 1)))
             )
         else:
@@ -236,17 +238,17 @@ class IncidentController(Controller):
         if self._store.ui.screen == "run":
             self._scroll_table(-lines)
         else:
-            self._store.act(r.Scrolled(-lines))
+            self._store.dispatch(r.Scrolled(-lines))
 
-    def to_newest(self) -> None:
+    def jump_to_newest(self) -> None:
         """Jump to the last row of a zoomed table, or else reset the scroll offset."""
         if not self._scroll_table(r.SCROLL_MAX):
-            super().to_newest()
+            super().jump_to_newest()
 
     def _scroll_table(self, by: int) -> bool:
         """Scroll a zoomed table down by `by` rows. Return False if the focused pane has no rows to scroll to."""
         ui = self._store.ui
-        name = self._dashboard.pane()
+        name = self._dashboard.focused_pane()
         if not ui.zoom or name not in TABLE_PANES or not (sizes := self._dashboard.row_panes(name)):
             return False
         # Imported on first use, because importing the panes would slow down startup.
@@ -255,21 +257,21 @@ class IncidentController(Controller):
         rows = {"broken": broken.rows, "canonical": fixed.rows, "differences": differences.rows}[name]
         last = scrolling.last_offset(lambda at: rows(self._view, at, sizes[0].cells, sizes[0].lines_free), ui)
         offset = min(max(0, min(ui.scroll, last) + by), last)
-        self._store.act(r.Scrolled(offset - ui.scroll))
+        self._store.dispatch(r.Scrolled(offset - ui.scroll))
         return last > 0
 
-    def turn(self, by: int) -> None:
+    def move_focus(self, by: int) -> None:
         """Move the focus by `by` panes, skipping the run panel of the side that is not selected."""
-        count = self._dashboard.panes()
+        count = self._dashboard.pane_count()
         index = self._store.ui.pane
         for _ in range(count):
             index = (index - 1 + by) % max(1, count) + 1
             if self._store.ui.screen != "run" or index > len(SIDES) or SIDES[index - 1] == self._state.side:
                 break
-        self._store.act(r.PaneChosen(count, to=index))
+        self._store.dispatch(r.PaneChosen(count, to=index))
 
     def _go_to(self, slug: str) -> None:
-        self._store.act(SelectionChanged("slug", slug))
+        self._store.dispatch(SelectionChanged("slug", slug))
         self._load_selected_incident()
 
     def _load_selected_incident(self) -> None:
@@ -277,16 +279,16 @@ class IncidentController(Controller):
         self.runs.select(self._state.slug)
         if switched:
             # Selections and the last action belong to the previous incident, even where names match.
-            self._store.act(SelectionChanged("process", ""))
-            self._store.act(SelectionChanged("setting", ""))
-            self._store.note(last=StatusText())
-        self._dashboard.begin(self.runs.load_stored_runs(self._state.slug), "look")
+            self._store.dispatch(SelectionChanged("process", ""))
+            self._store.dispatch(SelectionChanged("setting", ""))
+            self._store.set_ui_fields(status=StatusText())
+        self._dashboard.run_in_background(self.runs.load_stored_runs(self._state.slug), "look")
 
     def _move_selection(self, field: str, choices: tuple[str, ...], by: int) -> None:
         current = getattr(self._state, field)
         if choices:
             index = choices.index(current) + by if current in choices else 0
-            self._store.act(SelectionChanged(field, choices[min(max(0, index), len(choices) - 1)]))
+            self._store.dispatch(SelectionChanged(field, choices[min(max(0, index), len(choices) - 1)]))
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
@@ -304,8 +306,8 @@ class IncidentController(Controller):
             "run-first": partial(self.run, SIDES),
             "run-manual": partial(self.run, ("broken",), manual=True),
             "stop-run": self._stop_runs,
-            "side-broken": partial(self._store.act, SelectionChanged("side", "broken")),
-            "side-fixed": partial(self._store.act, SelectionChanged("side", "canonical")),
+            "side-broken": partial(self._store.dispatch, SelectionChanged("side", "broken")),
+            "side-fixed": partial(self._store.dispatch, SelectionChanged("side", "canonical")),
             "change-setting": self._cycle_setting,
             "records": self._drill_down,
             "inject-fault": partial(self._answer_fault_prompt, AS_PLANNED, "inject fault"),
@@ -321,17 +323,17 @@ class IncidentController(Controller):
     def _open(self) -> None:
         self._show_screen("run")
         if self._view.differences is not None:
-            self._store.act(r.PaneChosen(self._dashboard.panes(), to=COMPARISON_PANE))
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=COMPARISON_PANE))
         self._load_selected_incident()
 
     def _drill_down(self) -> None:
         """Drill down from the comparison to all rows, or from a violation to its raw records."""
-        if self._dashboard.pane() == "differences":
-            self._store.act(r.PaneChosen(self._dashboard.panes(), to=SIDES.index(self._state.side) + 1))
+        if self._dashboard.focused_pane() == "differences":
+            self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=SIDES.index(self._state.side) + 1))
         elif records := self._records():
             self._dashboard.open("records", records)
         else:
-            self._dashboard.say("no records to show: this run has no violations", bad=True)
+            self._dashboard.show_toast("no records to show: this run has no violations", bad=True)
 
     def _records(self) -> list[tuple[str, str]]:
         """Return the raw records behind the selected violation."""
@@ -341,29 +343,31 @@ class IncidentController(Controller):
         """Show the run screen and start the given sides. In a `manual` run, the user chooses the faults."""
         side = self._state.side if self._state.side in sides else sides[0]
         self._show_screen("run")
-        self._store.act(SelectionChanged("side", side))
-        self._store.note(last=StatusText())  # "for the next run" no longer applies
-        self._dashboard.begin(self.runs.run(self._state.slug, sides, manual=manual), "run")
+        self._store.dispatch(SelectionChanged("side", side))
+        self._store.set_ui_fields(status=StatusText())  # "for the next run" no longer applies
+        self._dashboard.run_in_background(self.runs.run(self._state.slug, sides, manual=manual), "run")
 
     def _stop_runs(self) -> None:
         """Stop the runs of the selected incident."""
         view = self._view
         if view.background_view is not None:
-            self._dashboard.say(
+            self._dashboard.show_toast(
                 f"{view.background_view.slug} is still running: select it and press s to stop it", bad=True
             )
         else:
-            self._dashboard.begin(self.runs.stop(), "end")
+            self._dashboard.run_in_background(self.runs.stop(), "end")
 
     def _cycle_setting(self) -> None:
         """Change the selected setting to its next value, in the current run or for the next one."""
         view = self._view
         setting = next((candidate for candidate in view.settings if candidate.name == self._state.setting), None)
         if setting is None:
-            self._dashboard.say("this incident has no settings", bad=True)
+            self._dashboard.show_toast("this incident has no settings", bad=True)
             return
         if view.accepts_commands(self._state.side) and not setting.live:
-            self._dashboard.say(f"{setting.name} cannot change during a run: change it after the run ends", bad=True)
+            self._dashboard.show_toast(
+                f"{setting.name} cannot change during a run: change it after the run ends", bad=True
+            )
             return
         values = view.next_values(setting, self._state.side)
         if view.accepts_commands(self._state.side):
@@ -382,19 +386,19 @@ class IncidentController(Controller):
             else:
                 break
         if first_error:
-            self._dashboard.say(first_error, bad=True)
+            self._dashboard.show_toast(first_error, bad=True)
 
     def _set_for_next_run(self, name: str, value: str) -> None:
         side = self._state.side
         self.runs.override_setting(self._state.slug, side, name, value)
-        self._store.note(
-            last=StatusText(f"the next {variant_name(side)} run will use {name}={value}", f"{name}={value}")
+        self._store.set_ui_fields(
+            status=StatusText(f"the next {variant_name(side)} run will use {name}={value}", f"{name}={value}")
         )
 
     def _answer_fault_prompt(self, answer: str, text: str) -> None:
         """Answer a manual run's fault prompt, and show `text` as the last action."""
         self.runs.send_command(self._state.slug, self._state.side, answer)
-        self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
+        self._store.set_ui_fields(status=StatusText(f"{text} ({variant_name(self._state.side)})", text))
 
     def _send_process_command(self, verb: str) -> None:
         self.send_command(f"{verb} {self._state.process}")
@@ -414,23 +418,23 @@ class IncidentController(Controller):
                 return
             parse(text, commands.command_dialect(view, self._state.side))
             self.runs.send_command(self._state.slug, self._state.side, text)
-            self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
+            self._store.set_ui_fields(status=StatusText(f"{text} ({variant_name(self._state.side)})", text))
         except UsageError as error:
-            self._dashboard.say(str(error), bad=True)
+            self._dashboard.show_toast(str(error), bad=True)
 
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
     def _open_editor_prompt(self) -> None:
         """Open a prompt for typing into a collaborative editor. Each word is sent as soon as it is complete."""
         if name := self._state.editor:
-            self._store.act(r.PromptOpened(Prompt(WRITE_VERB, f"{name} writes:", "", hints(WRITE_HINT))))
+            self._store.dispatch(r.PromptOpened(Prompt(WRITE_VERB, f"{name} writes:", "", hints(WRITE_HINT))))
         else:
-            self._dashboard.say("no editor is running", bad=True)
+            self._dashboard.show_toast("no editor is running", bad=True)
 
     def _handle_editor_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key press in the editor prompt: space and enter send the typed word."""
         if key not in ("space", "enter"):
-            self._store.act(r.PromptKeyTyped(key, character))
+            self._store.dispatch(r.PromptKeyTyped(key, character))
             return
         if word := prompt.value.strip():
             self.send_command(f"type {self._state.editor} {word}")

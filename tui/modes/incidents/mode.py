@@ -24,7 +24,7 @@ class IncidentsMode(Mode["IncidentController"]):
         "run": "tui.modes.incidents.screens.run:RunScreen",
     }
     overlays = {"records": "tui.modes.incidents.screens.records:RecordsScreen"}
-    curves = frozenset({"incident_timeline", "broken", "canonical"})
+    animated_panes = frozenset({"incident_timeline", "broken", "canonical"})
     panes = {
         "broken": "tui.modes.incidents.panes.broken",
         "incidents": "tui.modes.incidents.panes.catalog",

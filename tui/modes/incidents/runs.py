@@ -400,7 +400,10 @@ class IncidentRuns:
         """Report responses to commands, and refresh the incident's catalog entry when a run finishes."""
         for update in batch:
             match update:
-                case CommandResponse(request=request, ok=ok, text=text) if (side, request) in self._unanswered_commands:
+                case CommandResponse(request=request, ok=ok, command=text) if (
+                    side,
+                    request,
+                ) in self._unanswered_commands:
                     command = self._unanswered_commands.pop((side, request))
                     self._notify(text if ok or text.startswith(command) else f"{command}: {text}", not ok)
                 case RunFinished(outcome=outcome):

@@ -25,14 +25,14 @@ class IncidentSearch:
         self._go_to = go_to
 
     def open(self) -> None:
-        self._store.act(r.PromptOpened(Prompt(SEARCH_VERB, "/", "", hints(SEARCH_HINT))))
+        self._store.dispatch(r.PromptOpened(Prompt(SEARCH_VERB, "/", "", hints(SEARCH_HINT))))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key press in the prompt."""
         if key == "enter":
-            self._store.act(r.PromptClosed())
+            self._store.dispatch(r.PromptClosed())
             return
-        self._store.act(r.PromptKeyTyped(key, character))
+        self._store.dispatch(r.PromptKeyTyped(key, character))
         typed = self._store.ui.prompt
         if typed is None or typed.value == prompt.value:
             return
@@ -43,7 +43,7 @@ class IncidentSearch:
         ]
         if typed.value.strip() and matches and self._store.ui.of(IncidentState).slug != matches[0]:
             self._go_to(matches[0])
-        self._store.act(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, matches)))))
+        self._store.dispatch(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, matches)))))
 
 
 def _matches(entry: CatalogEntry, words: list[str]) -> bool:

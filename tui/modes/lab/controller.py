@@ -65,35 +65,35 @@ class LabController(Controller):
         store = context.store
         dashboard = context.dashboard
         self._last_command = ""  # the command that `.` repeats
-        self._pause_prompt = PausePrompt(store, "pause", self.ask)
+        self._pause_prompt = PausePrompt(store, "pause", self.validate_and_send)
         self._command_line = CommandLine(
             store,
             dashboard,
             ":",
             label=lambda: ":",
-            offers=self._completions,
-            explained=self._explain_command,
-            give=self.ask,
+            complete=self._completions,
+            preview=self._explain_command,
+            run_command=self.validate_and_send,
         )
-        self._tuning_prompt = tuning_prompt.TuningPrompt(store, self.ask, self._command_line.open)
+        self._tuning_prompt = tuning_prompt.TuningPrompt(store, self.validate_and_send, self._command_line.open)
         self.prompts = {
-            ":": self._command_line.answer,
+            ":": self._command_line.handle_key,
             "cut": self._handle_partition_key,
-            "pause": self._pause_prompt.answer,
+            "pause": self._pause_prompt.handle_key,
             tuning_prompt.VERB: self._tuning_prompt.answer,
             **dict.fromkeys(MENUS, self._handle_menu_key),
         }
         self._display_actions: dict[str, Callable[[], None]] = {
-            "mark": lambda: store.act(NodeMarked()),
+            "mark": lambda: store.dispatch(NodeMarked()),
             "filter": FilterLine(store).open,
             "inspect": self._inspect,
-            "order": lambda: store.act(OptionCycled("order")),
-            "layout": lambda: store.act(OptionCycled("layout")),
-            "older-rumour": lambda: store.act(RumourChosen(1, len(store.view.rumours))),
-            "newer-rumour": lambda: store.act(RumourChosen(-1, len(store.view.rumours))),
+            "order": lambda: store.dispatch(OptionCycled("order")),
+            "layout": lambda: store.dispatch(OptionCycled("layout")),
+            "older-rumour": lambda: store.dispatch(RumourChosen(1, len(store.view.rumours))),
+            "newer-rumour": lambda: store.dispatch(RumourChosen(-1, len(store.view.rumours))),
             "next-observer": lambda: self._move_chart_pair(observer_by=1),
             "previous-observer": lambda: self._move_chart_pair(observer_by=-1),
-            "auto-pair": lambda: store.act(r.StateChanged(replace(self._state, observer_node=""))),
+            "auto-pair": lambda: store.dispatch(r.StateChanged(replace(self._state, observer_node=""))),
             "chart-span": self._cycle_chart_span,
             "look-command": self._command_line.open,
         }
@@ -112,26 +112,26 @@ class LabController(Controller):
     # ---- actions ----------------------------------------------------------------------------------------------------
 
     def do(self, action: Action, key: str = "") -> None:
-        if action.who == "replay":
+        if action.role == "replay":
             assert self.playback is not None, "replay keys exist only in a replay"
             self.playback.do(action.name)
         elif action.group == TAB_GROUP:
             self.show_screen(action.name)
-        elif action.who == "operator":
+        elif action.role == "operator":
             self._run_operator_action(action)
         else:
             self._display_actions[action.name]()
 
     def show_screen(self, screen: str) -> None:
         """Switch to a screen that needs a lab, or to its next pane if it is already shown."""
-        if self._store.ui.lab:
-            self._store.act(r.ScreenChosen(screen, self._dashboard.panes()))
+        if self._store.ui.has_lab:
+            self._store.dispatch(r.ScreenChosen(screen, self._dashboard.pane_count()))
         else:
-            self._dashboard.say("no lab is running: run faultline without arguments to start one", bad=True)
+            self._dashboard.show_toast("no lab is running: run faultline without arguments to start one", bad=True)
 
     def _inspect(self) -> None:
         ui = self._store.ui
-        if self.playback is not None and not ui.follow and self._dashboard.pane() in LOG_PANES:
+        if self.playback is not None and not ui.follow and self._dashboard.focused_pane() in LOG_PANES:
             self.playback.seek_to_line(ui.of(LabState).line[0])
         else:
             self._dashboard.open("inspect")
@@ -149,14 +149,16 @@ class LabController(Controller):
             case menu if menu in MENUS:
                 choices = tuple((choice.key, choice.label) for choice in MENUS[menu])
                 label = f"{menu} {target_list.replace(',', ' ')}:"
-                self._store.act(r.PromptOpened(Prompt(menu, label, target_list, hints(MENU_HINT), choices=choices)))
+                self._store.dispatch(
+                    r.PromptOpened(Prompt(menu, label, target_list, hints(MENU_HINT), choices=choices))
+                )
             case "repeat":
                 if self._last_command:
-                    self.ask(self._last_command)
+                    self.validate_and_send(self._last_command)
                 else:
-                    self._dashboard.say("no previous command to repeat", bad=True)
+                    self._dashboard.show_toast("no previous command to repeat", bad=True)
             case "heal" if ui.screen == "faults" and self._faults_in_order():
-                self.ask(f"heal {self._selected_fault()}")
+                self.validate_and_send(f"heal {self._selected_fault()}")
             case "command":
                 self._command_line.open()
             case "tune" if view.tuning is not None:
@@ -165,30 +167,32 @@ class LabController(Controller):
                 self._toggle_armed()
             case "workload":
                 running = view.ops is not None and view.ops.rate > 0
-                self.ask(f"workload {'off' if running else 'on'}")
-            case "freeze" | "to-leader" if view.frozen if action.name == "freeze" else view.until:
-                self.ask("resume")
+                self.validate_and_send(f"workload {'off' if running else 'on'}")
+            case "freeze" | "to-leader" if view.frozen if action.name == "freeze" else view.freeze_condition:
+                self.validate_and_send("resume")
             case _:
-                self.ask(action.text.format(T=target_list))
+                self.validate_and_send(action.command.format(T=target_list))
 
     def _toggle_armed(self) -> None:
-        self._store.act(r.FlagToggled("armed"))
-        self._dashboard.say("armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm")
+        self._store.dispatch(r.FlagToggled("armed"))
+        self._dashboard.show_toast(
+            "armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm"
+        )
 
     def move(self, by: int) -> None:
         """Move the selection in the focused list: nodes, faults, log lines or the peers of the φ chart."""
         fault_ids = self._faults_in_order()
         if self._store.ui.screen == "detector":
             self._move_chart_pair(peer_by=by)
-        elif self._dashboard.pane() in LOG_PANES:
+        elif self._dashboard.focused_pane() in LOG_PANES:
             self._move_line_selection(by)
         elif fault_ids:
             index = fault_ids.index(self._selected_fault()) + by
-            self._store.act(
+            self._store.dispatch(
                 r.StateChanged(replace(self._state, fault=fault_ids[min(max(0, index), len(fault_ids) - 1)]))
             )
         else:
-            self._store.act(CursorMoved(by, self._nodes_in_order()))
+            self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def _move_chart_pair(self, *, observer_by: int = 0, peer_by: int = 0) -> None:
         """Select a neighbour of the φ chart's observer or peer. The chart then stops selecting the pair itself."""
@@ -204,22 +208,22 @@ class LabController(Controller):
         if observer_by:
             others = [node for node in nodes if node != peer]
             observer = others[(others.index(pair.observer) + observer_by) % len(others)]
-        self._store.act(r.StateChanged(replace(self._state, cursor=peer, observer_node=observer)))
+        self._store.dispatch(r.StateChanged(replace(self._state, cursor=peer, observer_node=observer)))
 
     def _cycle_chart_span(self) -> None:
         index = (self._state.chart_span + 1) % len(CHART_SPANS_S)
-        self._store.act(r.StateChanged(replace(self._state, chart_span=index)))
+        self._store.dispatch(r.StateChanged(replace(self._state, chart_span=index)))
 
     def scroll(self, lines: int) -> None:
         """Scroll back by `lines` (forward if negative). Screens with no other scrollable pane scroll the log."""
-        if self._dashboard.pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
+        if self._dashboard.focused_pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
             self._move_line_selection(-lines)
         else:
-            self._store.act(r.Scrolled(lines))
+            self._store.dispatch(r.Scrolled(lines))
 
     def _move_line_selection(self, by: int) -> None:
         ui = self._store.ui
-        self._store.act(LineChosen(key_after_move(filtered_lines(self._store.view, ui), ui, by)))
+        self._store.dispatch(LineChosen(key_after_move(filtered_lines(self._store.view, ui), ui, by)))
 
     def _selected_fault(self) -> int:
         fault_ids = self._faults_in_order()
@@ -233,14 +237,14 @@ class LabController(Controller):
         is_focused = self._store.ui.screen == "faults" and self._store.ui.pane == 1
         return tuple(sorted(self._store.view.faults, reverse=True)) if is_focused else ()
 
-    def turn_overlay(self, by: int) -> None:
-        self._store.act(CursorMoved(by, self._nodes_in_order()))
+    def step_overlay(self, by: int) -> None:
+        self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def back(self) -> bool:
         """Clear the marks, once zoom and filter are gone."""
         if self._store.ui.zoom or self._store.ui.filter or not self._state.marked:
             return False
-        self._store.act(r.StateChanged(replace(self._state, marked=())))
+        self._store.dispatch(r.StateChanged(replace(self._state, marked=())))
         return True
 
     def click(self, click: Click) -> None:
@@ -248,29 +252,31 @@ class LabController(Controller):
         if node := find_nearest_node(click.text, click.column, self._store.view.nodes):
             if click.pane == "peers":
                 self._move_chart_pair()  # keep the observer, and let the cursor select the peer
-            self._store.act(r.StateChanged(replace(self._state, cursor=node)))
-            if click.times == 2:
+            self._store.dispatch(r.StateChanged(replace(self._state, cursor=node)))
+            if click.click_count == 2:
                 self._inspect()
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         view = self._store.view
-        if ui.prompt is not None and ui.prompt.verb == tuning_prompt.VERB and view.tuning is not None:
+        if ui.prompt is not None and ui.prompt.kind == tuning_prompt.VERB and view.tuning is not None:
             prompt = tuning_prompt.build_prompt(ui.prompt.value, view.tuning)
             ui = ui if prompt == ui.prompt else replace(ui, prompt=prompt)
-        return drop_missing_nodes(ui, view).changed(LabState, undo=describe_undo(view, self._store.seat))
+        return drop_missing_nodes(ui, view).changed(LabState, undo=describe_undo(view, self._store.client_name))
 
     # ---- text for the shell -----------------------------------------------------------------------------------------
 
     def row_text(self) -> str:
         from tui.modes.lab.copy_text import format_selected_row  # not needed for the first frame
 
-        return format_selected_row(self._dashboard.pane(), self._store.view, self._store.ui)
+        return format_selected_row(self._dashboard.focused_pane(), self._store.view, self._store.ui)
 
     def pane_text(self, lines: int) -> str:
         """Return the visible events in full, even those that the pane truncates."""
         from tui.modes.lab.copy_text import format_events
 
-        return format_events(self._store.view, self._store.ui, lines) if self._dashboard.pane() == "events" else ""
+        return (
+            format_events(self._store.view, self._store.ui, lines) if self._dashboard.focused_pane() == "events" else ""
+        )
 
     def title(self) -> str:
         status = lab_status(self._store.view)
@@ -278,7 +284,7 @@ class LabController(Controller):
 
     def quit_notice(self) -> QuitNotice:
         store = self._store
-        sentence = quit_sentence(store.view, store.ui, store.seat)
+        sentence = quit_sentence(store.view, store.ui, store.client_name)
         if not sentence:
             return QuitNotice()
         keep = QuitOption(
@@ -312,25 +318,27 @@ class LabController(Controller):
         if self._state.recording and any(
             isinstance(event, CommandDone) and event.outcome is CommandOutcome.RECORDING_STOPPED for event in batch
         ):
-            self._store.act(r.StateChanged(replace(self._state, recording=False)))
+            self._store.dispatch(r.StateChanged(replace(self._state, recording=False)))
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
-    def ask(self, text: str) -> None:
+    def validate_and_send(self, text: str) -> None:
         """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
         if _is_debugger_query(text):
-            self._dashboard.say(DEBUGGER_QUERY_HINT)
+            self._dashboard.show_toast(DEBUGGER_QUERY_HINT)
             return
         try:
             checked = check_command(text, self._roster)
         except UsageError as error:
-            self._dashboard.say(str(error), bad=True)
+            self._dashboard.show_toast(str(error), bad=True)
             return
         ui = self._store.ui
         if ui.observer or (not ui.armed and checked.danger != SAFE):
-            self._dashboard.say(rejection_message(ui), bad=True)
-        elif checked.sentence:
-            self._dashboard.confirm(checked.text, checked.sentence, checked.typed, partial(self.send, checked.text))
+            self._dashboard.show_toast(rejection_message(ui), bad=True)
+        elif checked.consequence:
+            self._dashboard.confirm(
+                checked.text, checked.consequence, checked.confirmation_text, partial(self.send, checked.text)
+            )
         else:
             self.send(text)
 
@@ -346,23 +354,23 @@ class LabController(Controller):
             text = partition_command(self._store.ui, self._roster)
             sides = preview(text, self._roster)
         except UsageError as error:
-            self._dashboard.say(str(error), bad=True)
+            self._dashboard.show_toast(str(error), bad=True)
             return
-        self._store.act(r.PromptOpened(Prompt("cut", f"{text}   enter apply · e edit · esc cancel", text, sides)))
+        self._store.dispatch(r.PromptOpened(Prompt("cut", f"{text}   enter apply · e edit · esc cancel", text, sides)))
 
     def _handle_partition_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "enter":
-            self._store.act(r.PromptClosed())
-            self.ask(prompt.value)
+            self._store.dispatch(r.PromptClosed())
+            self.validate_and_send(prompt.value)
         elif key == "e":
             self._command_line.open(prompt.value)
 
     def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
-        choice = find_choice(prompt.verb, key)
+        choice = find_choice(prompt.kind, key)
         if choice is not None:
             self._command_line.open(choice.text.format(T=prompt.value))
-        elif (prompt.verb, key) == ("disk", "k"):  # vi users press k to move up
-            self._store.act(r.PromptClosed())
+        elif (prompt.kind, key) == ("disk", "k"):  # vi users press k to move up
+            self._store.dispatch(r.PromptClosed())
             self.move(-1)
 
     def open_command_line(self, text: str = "") -> None:
@@ -395,14 +403,14 @@ class LabController(Controller):
 class CheckedCommand(NamedTuple):
     """A validated command.
 
-    `sentence` is the consequence to confirm, and `typed` is the text that the user must type to confirm it. Both are ""
+    `consequence` is the warning to confirm, and `confirmation_text` is what the user must type. Both are ""
     if not required.
     """
 
     text: str
     danger: str
-    sentence: str = ""
-    typed: str = ""
+    consequence: str = ""
+    confirmation_text: str = ""
 
 
 def check_command(text: str, roster: Roster) -> CheckedCommand:

@@ -26,8 +26,8 @@ class LabMode(Mode["LabController"]):
         "faults": "tui.modes.lab.screens.faults:FaultsScreen",
     }
     overlays = {"inspect": "tui.modes.lab.screens.inspector:InspectorScreen"}
-    curves = frozenset({"metrics", "ribbon", "phichart"})
-    matrices = frozenset({"phi", "lag", "beliefs", "bands"})
+    animated_panes = frozenset({"metrics", "ribbon", "phichart"})
+    matrix_panes = frozenset({"phi", "lag", "beliefs", "bands"})
     panes = {
         "phichart": "tui.modes.lab.panes.detector.chart",
         "phinarrator": "tui.modes.lab.panes.detector.description",

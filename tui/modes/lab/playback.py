@@ -98,7 +98,7 @@ class PlaybackKeys:
                 index = min(range(len(SPEEDS)), key=lambda i: abs(SPEEDS[i] - playback.speed))
                 index += 1 if name == "faster" else -1
                 playback.set_speed(SPEEDS[min(max(0, index), len(SPEEDS) - 1)])
-        self._store.note(paused=not playback.playing, speed=playback.speed, last=StatusText(event_text))
+        self._store.set_ui_fields(paused=not playback.playing, speed=playback.speed, status=StatusText(event_text))
 
     def seek_to_line(self, at_us: int) -> None:
         """Pause, and seek to the time of a log line."""
@@ -106,7 +106,7 @@ class PlaybackKeys:
         assert lab is not None, "a view with a log has a lab"
         self._playback.pause()
         self._store.jump(self._playback.seek(at_us - lab.at_us))
-        self._store.note(paused=True, last=StatusText())
+        self._store.set_ui_fields(paused=True, status=StatusText())
 
     def _toggle_playback(self) -> None:
         """Toggle playback. At the end of the recording, restart from the beginning."""
@@ -130,7 +130,7 @@ class PlaybackKeys:
         if changed:
             self._filter_searched = ui.filter
             self._search = self._playback.search(line_filter(self._store.view, ui)) if ui.filter.split() else None
-        if self._search is None or self._search.hits.whole:
+        if self._search is None or self._search.hits.is_complete:
             return changed
         self._search.advance(SEARCH_SLICE_S)
         return True
@@ -141,4 +141,4 @@ class PlaybackKeys:
         if playback.playing and playback.position_us >= playback.length_us:
             self._store.jump(playback.seek(playback.length_us))
             playback.pause()
-            self._store.note(paused=True)
+            self._store.set_ui_fields(paused=True)

@@ -13,7 +13,11 @@ from tui.widgets.drawing.spans import count
 def stops_on_quit(view: ClusterView, ui: UiState, client_name: str) -> bool:
     """Return whether the running lab stops when this client detaches."""
     return (
-        ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and stops_on_detach(view, client_name)
+        ui.has_lab
+        and ui.mode == "LIVE"
+        and not ui.observer
+        and view.lab is not None
+        and stops_on_detach(view, client_name)
     )
 
 

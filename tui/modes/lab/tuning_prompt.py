@@ -44,13 +44,13 @@ class TuningPrompt:
         self._field_name = "threshold"  # the prompt reopens on the field that it showed last
 
     def open(self, tuning: Tuning) -> None:
-        self._store.act(r.PromptOpened(build_prompt(self._field_name, tuning)))
+        self._store.dispatch(r.PromptOpened(build_prompt(self._field_name, tuning)))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the open prompt."""
         tuning = self._store.view.tuning
         if tuning is None or key in ("enter", "s"):
-            self._store.act(r.PromptClosed())
+            self._store.dispatch(r.PromptClosed())
         elif key in ("up", "down", "tab", "shift+tab"):
             index = _FIELD_NAMES.index(prompt.value) + (1 if key in ("down", "tab") else -1)
             self._field_name = _FIELD_NAMES[index % len(_FIELD_NAMES)]

@@ -56,7 +56,10 @@ async def capture_dashboard(
     """
     session = session or IdleSession("commands are disabled in screenshots")
     app = FaultlineApp(
-        session, view, ui or UiState(), staging=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged)))
+        session,
+        view,
+        ui or UiState(),
+        dashboard_options=DashboardOptions(modes=(DrillMode(drill), DebuggerMode(debugged))),
     )
     if incidents is not None:
         app.context.controller(IncidentsMode).runs.publish(incidents)
@@ -69,8 +72,8 @@ async def capture_dashboard(
             await wait_until_painted(app, pilot)
         screenshot = Screenshot(_svg(app, title), render_text(app))
         await session.close()
-    if app.complaints:
-        raise AssertionError(app.complaints[0])
+    if app.errors:
+        raise AssertionError(app.errors[0])
     return screenshot
 
 

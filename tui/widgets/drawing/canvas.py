@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.state import Row, Span
 
-Place = tuple[int, int]  # x, y
+Point = tuple[int, int]  # x, y
 
 
 class Canvas:
@@ -37,7 +37,7 @@ class Canvas:
             character, old_style = cells.get(column, (" ", ""))
             cells[column] = (character, f"{old_style}+{style}" if old_style else style)
 
-    def line(self, start: Place, end: Place, character: str, style: str) -> None:
+    def line(self, start: Point, end: Point, character: str, style: str) -> None:
         """Draw a dotted line between two points, leaving a gap at both ends."""
         steps = max(abs(end[0] - start[0]), abs(end[1] - start[1]))
         for step in range(2, steps - 1, 2):

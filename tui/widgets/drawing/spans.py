@@ -49,7 +49,7 @@ def clip(row: Iterable[Span], width: int) -> Row:
     return tuple(kept)
 
 
-def whole_clauses(text: str, available: int) -> str:
+def truncate_at_clause(text: str, available: int) -> str:
     """Truncate text at the end of a clause, since half a number misleads. Without one, leave the text to `clip`."""
     if len(text) <= available:
         return text
@@ -75,7 +75,7 @@ def pad(spans: list[Span], column: int) -> None:
     spans.append((" " * max(1, missing), ""))
 
 
-def wrapped(
+def wrap_to_rows(
     text: str, width: int, style: str, lead: str = "", lead_style: str = "dim", lines_max: int = 3
 ) -> list[Row]:
     """Wrap `text` after `lead` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
@@ -92,7 +92,7 @@ def _wrap_lines(text: str, available: int, lines_max: int) -> tuple[str, ...]:
     return tuple(line.replace("\N{NO-BREAK SPACE}", " ") for line in lines) or ("",)
 
 
-def whole_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, note: str) -> list[Row]:
+def fit_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, note: str) -> list[Row]:
     """Return the leading paragraphs that fit in `height` rows, then `note` if any are left out.
 
     Only the first paragraph may be truncated.
@@ -109,7 +109,7 @@ def whole_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, note: str
     return [*kept, ((note, "dim"),)][:height]
 
 
-def packed(entries: Iterable[str], width: int, separator: str = "  ") -> list[str]:
+def pack_into_lines(entries: Iterable[str], width: int, separator: str = "  ") -> list[str]:
     """Join entries into lines of at most `width` cells, breaking only between entries."""
     lines: list[str] = []
     for entry in entries:
@@ -140,30 +140,30 @@ def clock(at_us: int, zero_us: int) -> str:
     return f"{minutes:02}:{tenths // 10:02}.{tenths % 10}"
 
 
-def grouped(number: int) -> str:
+def format_number(number: int) -> str:
     """Format a number with spaces between thousands, as incident reports do: `3 995`."""
     return f"{number:,}".replace(",", " ")
 
 
 def group_digits(text: str) -> str:
     """Group the digits of `text` if it is an integer: `2015` becomes `2 015`, and `7.5 s` is unchanged."""
-    return grouped(int(text)) if text.isdecimal() else text
+    return format_number(int(text)) if text.isdecimal() else text
 
 
 def count(number: int, one: str, many: str = "") -> str:
     """Format a number with its noun: `1 entry`, `2 entries`, `3 995 entries`."""
-    return f"{grouped(number)} {one if number == 1 else many or one + 's'}"
+    return f"{format_number(number)} {one if number == 1 else many or one + 's'}"
 
 
 def times(number: int) -> str:
     """Format a number of occurrences: `once`, `10 times`, `3 995 times`."""
-    return "once" if number == 1 else f"{grouped(number)} times"
+    return "once" if number == 1 else f"{format_number(number)} times"
 
 
-def listed(names: Sequence[str], most: int = 6) -> str:
+def join_names(names: Sequence[str], max_names: int = 6) -> str:
     """Join names in prose: `n1`, `n1 and n2`, `n1, n2 and n3`, `n1, n2, n3 and 44 more`."""
-    if len(names) > most:
-        return f"{', '.join(names[: most - 1])} and {len(names) - most + 1} more"
+    if len(names) > max_names:
+        return f"{', '.join(names[: max_names - 1])} and {len(names) - max_names + 1} more"
     if len(names) < 2:
         return "".join(names)
     return f"{', '.join(names[:-1])} and {names[-1]}"

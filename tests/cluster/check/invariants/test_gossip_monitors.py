@@ -142,7 +142,7 @@ def test_planted_violation_trips_only_its_monitor(case):
     monitors = Monitors()
     assert feed(monitors, events[:-1]) == []
     (violation,) = monitors.feed(events[-1])
-    assert (violation.light, violation.detail, violation.at_us) == (name, detail, events[-1].at_us)
+    assert (violation.check_name, violation.detail, violation.at_us) == (name, detail, events[-1].at_us)
     assert len(violation.observations) == 2
     assert [other for other, status in monitors.statuses().items() if status.state != "ok"] == [name]
 
@@ -219,7 +219,7 @@ def test_node_that_stays_behind_violates_convergence(stuck, key):
     convergence, monitors = healed()
     assert feed(monitors, [n2_at(1, *stuck), n2_at(1 + LIMIT, *stuck)]) == []
     (violation,) = monitors.feed(n2_at(2 + LIMIT, *stuck))
-    assert violation.light == names.CONVERGENCE
+    assert violation.check_name == names.CONVERGENCE
     assert violation.detail == ViolationDetail(("n1", "n2"), key, ("1", "5", "3", *stuck.detail_values))
     assert not convergence.is_converged
 

@@ -335,7 +335,7 @@ def test_injected_violation_trips_only_its_monitor(fault: str) -> None:
     planted, name, words = PLANTED[fault]
     monitors = fed(correct())
     found = [violation for event in planted for violation in monitors.feed(event)]
-    assert {violation.light for violation in found} == {name}
+    assert {violation.check_name for violation in found} == {name}
     assert words in found[0].evidence
     assert found[0].witness
     assert found[0].at_us == planted[-1].at_us

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
-from cluster.commands.model import Arm, DropResponse, HoldResponse, RunCommand, Type
+from cluster.commands.model import Arm, DropResponse, HoldResponse, IncidentCommand, Type
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import RUN_VERBS
 from cluster.core.errors import UsageError
@@ -61,7 +61,7 @@ RUN = incident_dialect(
         ),
     ],
 )
-def test_command_is_parsed_with_its_consequence(text: str, command: RunCommand, said: str) -> None:
+def test_command_is_parsed_with_its_consequence(text: str, command: IncidentCommand, said: str) -> None:
     assert parse(text, RUN) == command
     assert parse(command.canonical(), RUN) == command
     assert command.predicted_effect() == said

@@ -23,7 +23,10 @@ async def test_click_selects_row_and_double_click_opens_it() -> None:
     run = new_debug_run()
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
+        IdleSession(),
+        EMPTY,
+        ui_state(screen="time", has_lab=False),
+        dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
@@ -44,7 +47,10 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
     run = new_debug_run()
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
+        IdleSession(),
+        EMPTY,
+        ui_state(screen="time", has_lab=False),
+        dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=size) as pilot:
         await painted(pilot)
@@ -65,7 +71,10 @@ async def test_escape_cancels_slow_command() -> None:
     run = new_debug_run(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
+        IdleSession(),
+        EMPTY,
+        ui_state(screen="time", has_lab=False),
+        dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(80, 24)) as pilot:
         await painted(pilot)
@@ -86,7 +95,10 @@ async def test_comparison_shows_and_hides_second_diagram() -> None:
     await run.ask("drop m260", 0)
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
+        IdleSession(),
+        EMPTY,
+        ui_state(screen="time", has_lab=False),
+        dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
@@ -100,14 +112,17 @@ async def test_comparison_shows_and_hides_second_diagram() -> None:
         await pilot.press("v")
         await painted(pilot)
         assert visible(app) == {"diagram"}
-        assert not app.complaints
+        assert not app.errors
 
 
 async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     run = new_debug_run(Setup(seed=4, steps=2_000, calm=True))
     await run.play()
     app = FaultlineApp(
-        IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
+        IdleSession(),
+        EMPTY,
+        ui_state(screen="time", has_lab=False),
+        dashboard_options=DashboardOptions([DebuggerMode(run)]),
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)

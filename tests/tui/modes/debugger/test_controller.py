@@ -31,7 +31,7 @@ class Driver:
 
     def __init__(self, run: DebugRun | None = None) -> None:
         self.run = run or new_debug_run()
-        self.store = Store(EMPTY, ui_state(screen="time", lab=False))
+        self.store = Store(EMPTY, ui_state(screen="time", has_lab=False))
         self.notices: list[str] = []
         self.opened: list[str] = []
         context = build_context(self.store, self, DebuggerMode(self.run))
@@ -59,10 +59,10 @@ class Driver:
 
     # ---- Dashboard protocol
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         self.notices.append(text)
 
-    def begin(self, task: Coroutine[Any, Any, None], name: str) -> None:
+    def run_in_background(self, task: Coroutine[Any, Any, None], name: str) -> None:
         asyncio.run(task)  # type: ignore[arg-type]
 
     def open(self, what: str) -> None:
@@ -71,13 +71,13 @@ class Driver:
     def copy(self, what: str) -> None:
         self.opened.append(what)
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         self.opened.append("leave")
 
-    def panes(self) -> int:
+    def pane_count(self) -> int:
         return len(TimeScreen.PANES)
 
-    def pane(self) -> str:
+    def focused_pane(self) -> str:
         return TimeScreen.PANES[(self.store.ui.pane - 1) % self.panes()].name
 
 

@@ -68,7 +68,7 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
                         hash(line)
                         assert cell_len(text) == len(text) <= width, (*where, text)
                         assert not ascii or text.isascii(), (*where, text)
-                        assert all(sheet.known(style) for _, style in line for sheet in sheets), (*where, line)
+                        assert all(sheet.is_defined(style) for _, style in line for sheet in sheets), (*where, line)
 
 
 def test_narrator_explains_election() -> None:

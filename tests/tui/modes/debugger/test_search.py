@@ -23,7 +23,7 @@ def driver() -> Driver:
 class DeferredDriver(Driver):
     """A driver that defers the simulation, so that keys can be pressed before it has run."""
 
-    def begin(self, task: Coroutine[Any, Any, None], name: str) -> None:
+    def run_in_background(self, task: Coroutine[Any, Any, None], name: str) -> None:
         self.task = task
 
 

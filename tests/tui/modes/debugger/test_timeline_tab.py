@@ -102,7 +102,7 @@ async def test_key_4_starts_tracing_without_freezing_and_another_tab_leads_back(
         await painted(pilot)
         assert app.store.ui.screen == "live"
         assert session.submitted == ["messages on"]
-        assert app.complaints == []
+        assert app.errors == []
 
 
 async def test_faults_injected_on_another_tab_appear_in_the_timeline() -> None:
@@ -197,7 +197,7 @@ async def test_replay_without_messages_explains_how_to_record_them() -> None:
 
 
 async def test_standalone_debugger_has_no_tabs() -> None:
-    async with dashboard(ui_state(DebuggerState(source="living"), screen="time", lab=False)) as (app, _, pilot):
+    async with dashboard(ui_state(DebuggerState(source="living"), screen="time", has_lab=False)) as (app, _, pilot):
         await pilot.press("1")
         await painted(pilot)
         assert app.store.ui.screen == "time"

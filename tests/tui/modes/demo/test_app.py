@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
 
 
 async def test_next_step_key_only_dismisses_an_overlay() -> None:
-    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)
+    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", has_lab=False)
     app = FaultlineApp(IdleSession(), EMPTY, ui)
     async with app.run_test(size=(80, 24)) as pilot:
         await painted(pilot)
@@ -44,9 +44,9 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tui.modes.demo.controller.TICK_S", 0.01)
-    ui = ui_state(DemoState(("stale-lock-holder",), recorded_only=True), screen="demo", lab=False)
-    options = DashboardOptions([IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(DemoMode).enter())
-    app = FaultlineApp(IdleSession(), EMPTY, ui, staging=options)
+    ui = ui_state(DemoState(("stale-lock-holder",), recorded_only=True), screen="demo", has_lab=False)
+    options = DashboardOptions([IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller(DemoMode).enter())
+    app = FaultlineApp(IdleSession(), EMPTY, ui, dashboard_options=options)
     changed = asyncio.Event()
     app.store.listen(changed.set)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -58,18 +58,20 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
         demo = load_incident("stale-lock-holder").spec.demo
         assert demo is not None
         assert demo.question in text_of(app, "stage")
-        assert not app.complaints
+        assert not app.errors
     await app.context.controller(IncidentsMode).runs.close()
 
 
 @pytest.mark.exhaustive
 async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
-    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)
+    ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", has_lab=False)
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
         ui,
-        staging=DashboardOptions([IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(DemoMode).enter()),
+        dashboard_options=DashboardOptions(
+            [IncidentsMode(tmp_path)], on_start=lambda app: app.context.controller(DemoMode).enter()
+        ),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)
@@ -97,5 +99,5 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         await painted(pilot)
         assert " ".join(card.drill.lesson.split()) in " ".join(text_of(app, "stage").split())
         assert "the broken run had 10 violations" in text_of(app, "narrator")
-        assert not app.complaints
+        assert not app.errors
     await app.context.controller(IncidentsMode).runs.close()

@@ -50,7 +50,7 @@ class Stage:
     """A test harness for the demo's keys, with fake runs that last until they are stopped."""
 
     def __init__(self) -> None:
-        self.store = Store(EMPTY, ui_state(DemoState(STOPS), screen="demo", lab=False))
+        self.store = Store(EMPTY, ui_state(DemoState(STOPS), screen="demo", has_lab=False))
         self.asked: list[str] = []
         self.said: list[str] = []
         self.opened: list[str] = []
@@ -111,7 +111,7 @@ class Stage:
 
     # ---- dashboard
 
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
+    def run_in_background(self, deed: Coroutine[Any, Any, None], name: str) -> None:
         async def guarded() -> None:
             try:
                 await deed
@@ -120,7 +120,7 @@ class Stage:
 
         self._tasks.append(asyncio.get_running_loop().create_task(guarded(), name=name))
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         self.said.append(text)
 
     def open(self, what: str) -> None:
@@ -129,7 +129,7 @@ class Stage:
     def copy(self, what: str) -> None:
         self.opened.append(what)
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         self.left += 1
 
 
@@ -225,7 +225,7 @@ async def test_recording_replaces_live_runs_only_if_it_exists() -> None:
 async def test_lab_and_run_keys_are_inactive() -> None:
     stage = await entered()
     before = stage.store.ui
-    own = {key for action in MODES.offered(before) for key in action.keys}
+    own = {key for action in MODES.offered_actions(before) for key in action.keys}
     for key in sorted({key for action in MODES.actions for key in action.keys} - own):
         await stage.press(key)
     assert stage.store.ui == before

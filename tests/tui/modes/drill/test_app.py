@@ -37,8 +37,8 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen=CONSOLE_SCREEN, lab=False),
-        staging=DashboardOptions([DrillMode(drill)], begin=begin),
+        ui_state(screen=CONSOLE_SCREEN, has_lab=False),
+        dashboard_options=DashboardOptions([DrillMode(drill)], on_start=begin),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)
@@ -64,7 +64,7 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
         assert "root cause identified" in text_of(app, "narrator")
         assert "pause w1" in text_of(app, "debrief_timeline")
         assert "Your summary asleep" in " ".join(text_of(app, "root_cause").split())
-        assert not app.complaints
+        assert not app.errors
     assert drill.last_saved is not None
     assert drill.last_saved.succeeded
     assert len([*(tmp_path / "drills").glob("*.json")]) == 1

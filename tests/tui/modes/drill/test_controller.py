@@ -43,7 +43,7 @@ class Driver:
 
     def __init__(self, view: DrillView) -> None:
         self.drill = FakeDrill(view)
-        self.store = Store(EMPTY, ui_state(screen=CONSOLE_SCREEN, lab=False))
+        self.store = Store(EMPTY, ui_state(screen=CONSOLE_SCREEN, has_lab=False))
         self.notices: list[str] = []
         self.opened: list[str] = []
         self.keyboard = Keyboard(build_context(self.store, self, DrillMode(self.drill)))
@@ -64,10 +64,10 @@ class Driver:
 
     # ---- Dashboard protocol
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         self.notices.append(text)
 
-    def begin(self, task: Coroutine[Any, Any, None], name: str) -> None:
+    def run_in_background(self, task: Coroutine[Any, Any, None], name: str) -> None:
         asyncio.run(task)  # type: ignore[arg-type]
 
     def open(self, what: str) -> None:
@@ -79,13 +79,13 @@ class Driver:
     def copy(self, what: str) -> None:
         self.opened.append(what)
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         self.opened.append("leave")
 
-    def panes(self) -> int:
+    def pane_count(self) -> int:
         return len(PANES)
 
-    def pane(self) -> str:
+    def focused_pane(self) -> str:
         panes = DEBRIEF_PANES if self.ui.screen == "debrief" else PANES
         return panes[(self.ui.pane - 1) % len(panes)]
 
@@ -251,7 +251,7 @@ def test_log_filters_while_typing_and_enter_follows_order() -> None:
     index = next(
         i for i, line in enumerate(log.lines(driver.store.get(DrillView), driver.ui)) if "order-1005" in line.text
     )
-    driver.store.act(r.StateChanged(replace(driver.state, log_index=index)))
+    driver.store.dispatch(r.StateChanged(replace(driver.state, log_index=index)))
     driver.press("enter")
     assert driver.ui.filter == "order-1005"
 
@@ -283,7 +283,7 @@ def test_home_and_end_select_first_and_last_line() -> None:
 
 def test_enter_on_process_filters_log() -> None:
     driver = Driver(ACKNOWLEDGED)
-    driver.store.note(pane=PROCESSES_PANE)
+    driver.store.set_ui_fields(pane=PROCESSES_PANE)
     driver.press("down", "enter")
     assert driver.state.process_filter
     assert {line.process for line in log.lines(driver.store.get(DrillView), driver.ui)} <= {driver.state.process_filter}
@@ -355,7 +355,7 @@ def test_older_changes_and_alerts_are_reachable() -> None:
     )
     driver.press("down")
     assert driver.ui.scroll == 1
-    driver.store.note(pane=CHANGES_PANE, scroll=0)
+    driver.store.set_ui_fields(pane=CHANGES_PANE, scroll=0)
     driver.press("up")
     assert driver.state.selected_name == "1.0 ttl_ms=1"
     driver.press("down", "down")
@@ -410,7 +410,9 @@ def test_drill_keys_are_unambiguous_and_cannot_open_incident_list() -> None:
         assert MODES.current(ui).name == "drill"
         keys = [key for action in keys_in_scope(ui) for key in action.keys]
         assert sorted(keys) == sorted(set(keys))
-        assert not {"incidents", "live", "faults", "raft", "gossip"} & {action.name for action in MODES.offered(ui)}
+        assert not {"incidents", "live", "faults", "raft", "gossip"} & {
+            action.name for action in MODES.offered_actions(ui)
+        }
 
 
 def test_selected_batch_stays_when_next_batch_starts() -> None:

@@ -67,7 +67,7 @@ def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...])
                     assert cell_len(text) == len(text) <= width, (*where, text)
                     assert "\n" not in text, where
                     assert not ui.ascii or text.isascii(), (*where, text)
-                    assert all(sheet.known(style) for _, style in row for sheet in sheets), (*where, row)
+                    assert all(sheet.is_defined(style) for _, style in row for sheet in sheets), (*where, row)
 
 
 @pytest.mark.parametrize("name", [*PANES, "console_narrator"])

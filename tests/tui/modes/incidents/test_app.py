@@ -23,14 +23,14 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
         tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
     )
     write_verdict(run_dir, compute_verdict(load_incident("stale-lock-holder"), run_dir, 1.0))
-    ui = ui_state(screen="run", slug="stale-lock-holder", lab=False)
+    ui = ui_state(screen="run", slug="stale-lock-holder", has_lab=False)
     app = FaultlineApp(
         FakeSession(),
         healthy(),
         ui,
-        staging=DashboardOptions(
+        dashboard_options=DashboardOptions(
             [IncidentsMode(tmp_path)],
-            begin=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
+            on_start=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
@@ -60,9 +60,9 @@ async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str,
         FakeSession(),
         healthy(),
         ui,
-        staging=DashboardOptions(
+        dashboard_options=DashboardOptions(
             [IncidentsMode(tmp_path)],
-            begin=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
+            on_start=lambda app: app.context.controller(IncidentsMode).open_finished_run(run_dir),
         ),
     )
     async with app.run_test(size=(120, 36)) as pilot:
@@ -71,9 +71,9 @@ async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str,
         await pilot.press("enter")
         await painted(pilot)
         assert isinstance(app.screen, RecordsScreen)
-        before = app.pane()
+        before = app.focused_pane()
         await pilot.press(key)
         await painted(pilot)
         assert not isinstance(app.screen, RecordsScreen)
         assert app.store.ui.screen == screen
-        assert app.pane() != before
+        assert app.focused_pane() != before

@@ -105,10 +105,10 @@ class Bench:
 
     # ---- dashboard --------------------------------------------------------------------------------------------------
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         self.said.append(text)
 
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
+    def run_in_background(self, deed: Coroutine[Any, Any, None], name: str) -> None:
         asyncio.run(deed)
 
     def open(self, what: str, *arguments: object) -> None:
@@ -116,13 +116,13 @@ class Bench:
 
     def copy(self, what: str) -> None: ...
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         self.left = True
 
-    def panes(self) -> int:
+    def pane_count(self) -> int:
         return len(self._finished_run())
 
-    def pane(self) -> str:
+    def focused_pane(self) -> str:
         return self._finished_run()[self.ui.pane - 1].name
 
     def row_panes(self, name: str) -> list[SimpleNamespace]:
@@ -313,9 +313,9 @@ def test_search_selects_a_match_while_typing() -> None:
 
 def test_switching_incidents_clears_the_last_action() -> None:
     bench = Bench().press("t")
-    assert bench.ui.last.text == bench.press("5").ui.last.text == "set fencing on (broken)"
-    assert bench.press("down").ui.last.text == ""
-    assert Bench(screen="live", last=StatusText("cut n3 | rest")).press("5").ui.last.text == ""
+    assert bench.ui.status.text == bench.press("5").ui.status.text == "set fencing on (broken)"
+    assert bench.press("down").ui.status.text == ""
+    assert Bench(screen="live", status=StatusText("cut n3 | rest")).press("5").ui.status.text == ""
 
 
 def test_run_key_uses_the_selected_incident() -> None:
@@ -350,7 +350,7 @@ def test_escape_goes_from_run_to_catalog_to_lab() -> None:
 
 
 def test_escape_stays_in_the_catalog_without_a_lab() -> None:
-    bench = Bench(lab=False)
+    bench = Bench(has_lab=False)
     assert bench.press("escape", "escape").ui.screen == "incidents"
     assert bench.press("1").ui.screen == "incidents"
     assert bench.said == ["no lab is running: run faultline without arguments to start one"]

@@ -15,9 +15,9 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
     assert Bench().press("t").incident_runs.asked == [("broken", "set fencing on")]
     over = Bench(incidents_at()).press("right", "t")
     assert over.incident_runs.asked == [("choose", "canonical", "fencing", "off")]
-    assert over.ui.last.text == "the next fixed run will use fencing=off"
-    assert over.ui.last.short == "fencing=off"
-    assert over.press("c").ui.last.text == ""  # the displayed run
+    assert over.ui.status.text == "the next fixed run will use fencing=off"
+    assert over.ui.status.short == "fencing=off"
+    assert over.press("c").ui.status.text == ""  # the displayed run
     judged = Bench()
     view = judged.store.get(IncidentView)
     judged.incident_keys.publish(
@@ -29,7 +29,7 @@ def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
         "fencing",
         "fencing → on",
     )  # starting a run selects a live setting
-    cold.store.act(SelectionChanged("setting", "ttl_ms"))
+    cold.store.dispatch(SelectionChanged("setting", "ttl_ms"))
     assert (cold.ui.of(IncidentState).setting_key_labels, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms cannot change during a run: change it after the run ends"]
 
@@ -41,7 +41,7 @@ def test_cycling_skips_incompatible_values() -> None:
     over = Bench(replace(incidents_at(), incident=replace(card, settings=toggles))).press("t")
     assert over.incident_runs.asked == [("choose", "broken", "fencing", "on")]
     assert over.said == ["no such value"]
-    assert over.ui.last.text == "the next broken run will use fencing=on"
+    assert over.ui.status.text == "the next broken run will use fencing=on"
 
 
 def test_fixed_value_follows_a_tried_value() -> None:

@@ -34,7 +34,7 @@ class RecordingDashboard:
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: object) -> None:
         self.confirmed.append((text, sentence, typed))
 
-    def say(self, text: str, *, bad: bool = False) -> None:
+    def show_toast(self, text: str, *, bad: bool = False) -> None:
         self.said.append(text)
 
     def open(self, what: str) -> None:
@@ -43,13 +43,13 @@ class RecordingDashboard:
     def copy(self, what: str) -> None:
         self.opened.append(f"copy {what}")
 
-    def leave(self) -> None:
+    def request_quit(self) -> None:
         self.left = True
 
-    def panes(self) -> int:
+    def pane_count(self) -> int:
         return 5
 
-    def pane(self) -> str:
+    def focused_pane(self) -> str:
         return self.lit
 
 
@@ -57,7 +57,7 @@ class Bench:
     """A keyboard, its store and its dashboard."""
 
     def __init__(self, view: ClusterView | None = None, session: object = None, **ui: object) -> None:
-        self.store = Store(view or healthy(), ui_state(**ui), seat="me")  # type: ignore[arg-type]
+        self.store = Store(view or healthy(), ui_state(**ui), client_name="me")  # type: ignore[arg-type]
         self.dashboard = RecordingDashboard()
         context = build_context(self.store, self.dashboard, session=session)
         self.keyboard = Keyboard(context)
@@ -142,7 +142,7 @@ def test_why_on_the_command_line_points_to_the_timeline() -> None:
 
 
 def test_freeze_on_leader_key_cancels() -> None:
-    assert Bench(replace(healthy(), until="role leader")).press("F").sent == ["resume"]
+    assert Bench(replace(healthy(), freeze_condition="role leader")).press("F").sent == ["resume"]
 
 
 @pytest.mark.parametrize(("rate", "text"), [(0, "workload on"), (40, "workload off")])
@@ -175,9 +175,9 @@ OWN_ACTIONS = [action for action in MODES.actions if isinstance(MODES.action_own
     ids=lambda a: a.name,
 )
 def test_every_action_has_a_handler(action: Action) -> None:
-    recording = action.who == "replay"
+    recording = action.role == "replay"
     bench = Bench(session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
-    bench.store.act(StateChanged(LabState(observer_node="n2")))  # so that `auto-pair` has a selection to clear
+    bench.store.dispatch(StateChanged(LabState(observer_node="n2")))  # so that `auto-pair` has a selection to clear
     view, ui = bench.store.view, bench.store.ui
     bench.keyboard.do(action.name)
     dashboard = bench.dashboard

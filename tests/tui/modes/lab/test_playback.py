@@ -62,13 +62,13 @@ def test_enter_seeks_to_selected_line() -> None:
 def test_stepped_event_is_shown_until_next_action() -> None:
     bench, _ = replay()
     bench.press("comma")
-    assert bench.store.ui.last.text == "event 1 of 6"
+    assert bench.store.ui.status.text == "event 1 of 6"
     bench.press("full_stop", "full_stop")
-    assert bench.store.ui.last.text == "event 3 of 6"
+    assert bench.store.ui.status.text == "event 3 of 6"
     bench.press("right")
-    assert bench.store.ui.last.text == "event 4 of 6"
+    assert bench.store.ui.status.text == "event 4 of 6"
     bench.press("end")
-    assert bench.store.ui.last.text == ""
+    assert bench.store.ui.status.text == ""
 
 
 def test_play_at_end_restarts() -> None:
@@ -122,7 +122,7 @@ def test_filter_searches_whole_recording() -> None:
     assert not keys.follow()
     bench.press("slash", *"n3 up", "enter")
     assert keys.follow()
-    assert keys.position.hits == SearchMatches((3_000_000,), 1, whole=True)
+    assert keys.position.hits == SearchMatches((3_000_000,), 1, is_complete=True)
     assert not keys.follow(), "all is found"
     bench.press("slash", "escape")
     assert keys.follow()

@@ -44,7 +44,7 @@ def test_prompt_shows_the_value_that_the_lab_reports() -> None:
 def test_e_opens_the_command_line_for_the_field() -> None:
     bench = Bench(view_of([]))
     bench.press("s", "down", "e")
-    assert (bench.store.ui.prompt.verb, bench.store.ui.prompt.value) == (":", "tune acceptable-pause ")
+    assert (bench.store.ui.prompt.kind, bench.store.ui.prompt.value) == (":", "tune acceptable-pause ")
 
 
 def test_read_only_client_cannot_open_the_prompt() -> None:

@@ -9,11 +9,11 @@ from tui.widgets.drawing.spans import (
     count,
     duration,
     fit,
-    listed,
-    whole_clauses,
+    join_names,
+    truncate_at_clause,
     width_of,
     window_around,
-    wrapped,
+    wrap_to_rows,
 )
 
 
@@ -33,16 +33,16 @@ def test_fit_limits_width_and_height_and_translates_to_ascii() -> None:
 
 def test_a_sentence_that_is_too_long_ends_with_a_whole_clause() -> None:
     granted = "grants n3 its term 2 vote: its log ends at 1083 (term 1), mine at 1083"
-    assert whole_clauses(granted, 54) == "grants n3 its term 2 vote: its log ends at 1083 …"
-    assert whole_clauses(granted, 34) == "grants n3 its term 2 vote …"
-    assert whole_clauses(granted, len(granted)) == granted
-    assert whole_clauses("n3: one long clause that is left to the edge of its pane", 40).startswith(
+    assert truncate_at_clause(granted, 54) == "grants n3 its term 2 vote: its log ends at 1083 …"
+    assert truncate_at_clause(granted, 34) == "grants n3 its term 2 vote …"
+    assert truncate_at_clause(granted, len(granted)) == granted
+    assert truncate_at_clause("n3: one long clause that is left to the edge of its pane", 40).startswith(
         "n3: one long clause"
     )
 
 
 def test_wrapped_text_has_a_hanging_indent_and_an_ellipsis() -> None:
-    rows = wrapped("one two three four five six seven", 14, "good", lead="why ", lines_max=2)
+    rows = wrap_to_rows("one two three four five six seven", 14, "good", lead="why ", lines_max=2)
     assert ["".join(text for text, _ in row) for row in rows] == ["why one two", "    three …"]
     assert all(width_of(row) <= 14 for row in rows)
 
@@ -70,10 +70,10 @@ def test_clock_is_relative_to_the_start() -> None:
 
 
 def test_lists_and_counts_are_english() -> None:
-    assert listed([]) == ""
-    assert listed(["n1"]) == "n1"
-    assert listed(["n1", "n2", "n3"]) == "n1, n2 and n3"
-    assert listed([f"n{i}" for i in range(1, 9)], 4) == "n1, n2, n3 and 5 more"
+    assert join_names([]) == ""
+    assert join_names(["n1"]) == "n1"
+    assert join_names(["n1", "n2", "n3"]) == "n1, n2 and n3"
+    assert join_names([f"n{i}" for i in range(1, 9)], 4) == "n1, n2, n3 and 5 more"
     assert count(1, "entry", "entries") == "1 entry"
     assert count(2, "entry", "entries") == "2 entries"
     assert count(2_015, "violation") == "2 015 violations"
@@ -98,5 +98,5 @@ def test_window_contains_the_focus() -> None:
 
 def test_a_number_stays_on_one_line() -> None:
     for width in range(20, 40):
-        told = [row[-1][0] for row in wrapped("a filter that was sized for 4 000 addresses", width, "text")]
+        told = [row[-1][0] for row in wrap_to_rows("a filter that was sized for 4 000 addresses", width, "text")]
         assert any("4 000" in line for line in told), told

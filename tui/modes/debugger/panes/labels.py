@@ -39,7 +39,7 @@ from cluster.telemetry.turns import (
     SentMessage,
     Turn,
 )
-from tui.widgets.drawing.spans import count, duration, listed
+from tui.widgets.drawing.spans import count, duration, join_names
 
 _SHORT = {
     REQUEST_VOTE: "vote?",
@@ -131,7 +131,7 @@ def faults_and_changes(external_events: Sequence[ExternalEvent]) -> str:
                     "resumed" if state == "up" and external_event.previous_state == "paused" else state, []
                 ).append(node)
     changes = [
-        f"{listed(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}"
+        f"{join_names(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}"
         for state, nodes in processes.items()
     ]
     return ": ".join(part for part in ("; ".join(faults), "; ".join(changes)) if part)
@@ -152,7 +152,7 @@ def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
     cleared = sorted_by_number([verdict.subject for verdict in verdicts if not verdict.convicted])
     rumour = [f"{'learns' if turn.sender else 'starts'} a rumor"] if reports_of(turn, RumourReceived) else []
     groups = [(verb, nodes) for verb, nodes in (("suspects", suspected), ("stops suspecting", cleared)) if nodes]
-    named = [*(f"{verb} {listed(nodes)}" for verb, nodes in groups), *rumour]
+    named = [*(f"{verb} {join_names(nodes)}" for verb, nodes in groups), *rumour]
     counted = [*(f"{verb} {count(len(nodes), 'node')}" for verb, nodes in groups), *rumour]
     return ("; ".join(named), "; ".join(counted), counted[0]) if named else ()
 

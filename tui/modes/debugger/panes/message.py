@@ -25,7 +25,7 @@ from cluster.telemetry.turns import DISK, FIELDS, FieldChange, Turn, Value
 from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 _LEAD = 10
 _FIELDS = {
@@ -51,11 +51,13 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
         return
     if row.kind == FAULT:
         for external_event in row.events:
-            yield from wrapped(describe_external_event(external_event), width, "text")
+            yield from wrap_to_rows(describe_external_event(external_event), width, "text")
         return
     if row.kind == FOLD:
         kinds, lost = count_messages(row)
-        yield from wrapped(f"expands these {len(row.inside):,} rows; esc collapses them", width, "dim", "enter ", "key")
+        yield from wrap_to_rows(
+            f"expands these {len(row.inside):,} rows; esc collapses them", width, "dim", "enter ", "key"
+        )
         yield from [((f"{number:>8,}  ", "text"), (kind, "dim")) for kind, number in kinds.most_common()]
         yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
         return
@@ -76,22 +78,24 @@ def _delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -
     sending_turn = trace.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
     reason = f": “{labels.vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
-    yield from wrapped(message_content(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
+    yield from wrap_to_rows(message_content(PROTOCOLS, sent) + reason, width, "text", lines_max=3)
     disk_note = "  after a disk write" if sending_turn is not None and sending_turn.input_kind == DISK else ""
-    yield from wrapped(f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LEAD))
+    yield from wrap_to_rows(
+        f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LEAD)
+    )
     if (received := message_record.received) is not None:
         latency_ms = (received.at_us - sent.at_us) / MS
         text = f"{format_seconds(received.at_us)}  step {received.step}  {latency_ms:.2f} ms later"
-        yield from wrapped(text, width, "text", "received".ljust(_LEAD))
+        yield from wrap_to_rows(text, width, "text", "received".ljust(_LEAD))
     elif message_record.lost is not None:
-        yield from wrapped(
+        yield from wrap_to_rows(
             f"{format_seconds(message_record.lost.at_us)}  {describe_loss(message_record.lost)}",
             width,
             "bad",
             "lost".ljust(_LEAD),
         )
     else:
-        yield from wrapped(f"{sent.receiver} has not read this message yet", width, "warn", "unread".ljust(_LEAD))
+        yield from wrap_to_rows(f"{sent.receiver} has not read this message yet", width, "warn", "unread".ljust(_LEAD))
 
 
 def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
@@ -102,7 +106,7 @@ def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
     for changed in changes:
         yield _change(turn, changed)
     for text in describe_sent_messages(PROTOCOLS, turn):
-        yield from wrapped(text, width, "text", lines_max=2)
+        yield from wrap_to_rows(text, width, "text", lines_max=2)
 
 
 def _unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:

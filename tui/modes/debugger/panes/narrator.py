@@ -39,7 +39,7 @@ from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.panes.diagram import late_votes
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, fit, listed, wrapped
+from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
 
 _FOR_NEWCOMERS: Final = " Each row is one event; press ↓ for the next. Symbols: ★ leader, ● follower, ▲ candidate."
 
@@ -55,7 +55,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     else:
         text = "Starting the run."
     return fit(
-        wrapped(notice or text, width - 2, "warn" if notice else "text", lead=" ", lines_max=max(1, height)),
+        wrap_to_rows(notice or text, width - 2, "warn" if notice else "text", lead=" ", lines_max=max(1, height)),
         width,
         height,
         ascii=ui.ascii,
@@ -136,7 +136,7 @@ def _grants(sent: SentMessage) -> bool:
 
 
 def _joined_names(nodes: Iterable[NodeId]) -> str:
-    return listed(sorted_by_number({*nodes}))
+    return join_names(sorted_by_number({*nodes}))
 
 
 def _explain_note(row: DiagramRow) -> str:
@@ -217,7 +217,7 @@ def _explain_rejections(trace: RunTrace, sent: Sequence[SentMessage]) -> str:
         voters_by_reason.setdefault(reason_of[voter], []).append(voter)
     would = "would" if sent[0].kind == PRE_VOTE_RESPONSE else "do" if len(reason_of) > 1 else "does"
     text = [
-        f"“{reason}”{f' ({listed(voters)})' * (len(voters_by_reason) > 1)}"
+        f"“{reason}”{f' ({join_names(voters)})' * (len(voters_by_reason) > 1)}"
         for reason, voters in voters_by_reason.items()
     ]
     return f"{_joined_names(reason_of)} {would} not vote for {sent[0].receiver}: {', '.join(text)}."

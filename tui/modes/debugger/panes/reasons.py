@@ -6,7 +6,7 @@ from cluster.causes.diagram import FOLD, is_first_start, is_violation_row
 from tui.modes.debugger.panes import related, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, fit, window_around, wrapped
+from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
 
 PANE = 3  # pane number
 _STEP = 8
@@ -21,7 +21,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the causes, newest first, giving the selected entry the most room."""
     entries = _causes(view, ui) if view.reasons or not view.command else _answer(view)
     if not entries:
-        return fit(wrapped(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
+        return fit(wrap_to_rows(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
     selected = min(selection.debugger_state(ui).reason, len(entries) - 1)
     lines: list[Row] = [((view.command, "accent"),)] if view.command else []
     focus = 0
@@ -30,7 +30,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         unmarked_max = _ANSWER_LINES_MAX if view.command else _LINES_MAX
         lines_max = _CHOSEN_LINES_MAX if marked else unmarked_max
         first = len(lines)
-        lines += wrapped(
+        lines += wrap_to_rows(
             text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{lead}", lines_max=lines_max
         )
         if index == selected > 0:

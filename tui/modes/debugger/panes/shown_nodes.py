@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Final
 
 from cluster.commands import parse
-from cluster.commands.verbs.network import Cut, Isolate
+from cluster.commands.verbs.network import Isolate, Partition
 from cluster.core.errors import UsageError
 from cluster.core.raft.ready import MembershipChanged
 from cluster.core.types import NodeId
@@ -95,4 +95,4 @@ def _sides(text: str, members: tuple[NodeId, ...]) -> tuple[tuple[NodeId, ...], 
         return ()
     if isinstance(fault, Isolate):
         return (*((node,) for node in fault.targets), tuple([node for node in members if node not in fault.targets]))
-    return fault.sides if isinstance(fault, Cut) else ()
+    return fault.sides if isinstance(fault, Partition) else ()

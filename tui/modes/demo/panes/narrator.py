@@ -14,7 +14,7 @@ from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.narrator import Sentence, describe_progress
 from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, fit, wrapped
+from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
 RETRY_HINT = "Press A to run it again, or V to show the recording."
 _LINES_MAX = 2
@@ -32,7 +32,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _wrap(sentences: list[str], style: str, width: int, lines_max: int) -> list[Row]:
-    return wrapped(" ".join(sentences), width - 4, style, "   ", lines_max=lines_max)
+    return wrap_to_rows(" ".join(sentences), width - 4, style, "   ", lines_max=lines_max)
 
 
 def _sentence(view: IncidentView, ui: UiState) -> Sentence:

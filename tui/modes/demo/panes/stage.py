@@ -19,7 +19,7 @@ from tui.modes.incidents.panes.timeline import DEMO_LEGEND_ENTRIES, legend
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentDetails, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, width_of, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 MARGIN = 3  # cells
 SMALL_HEIGHT = 18  # the pane's height in a 24-row terminal
@@ -150,7 +150,7 @@ def _line(text: str, style: str) -> Row:
 def _text(text: str, style: str, width: int, lead: str = "", lead_style: str = "dim", lines_max: int = 3) -> Lines:
     """Wrap and indent a paragraph. `lead` is a prefix for the first line."""
     text_width = min(TEXT_CELLS_MAX, width - 2 * MARGIN)
-    return [_indented(row) for row in wrapped(text, text_width, style, lead, lead_style, lines_max)]
+    return [_indented(row) for row in wrap_to_rows(text, text_width, style, lead, lead_style, lines_max)]
 
 
 def _answers(answers: Sequence[Answer], width: int) -> list[Lines]:

@@ -7,7 +7,7 @@ from itertools import chain
 from tui.modes.drill.panes.rendering import format_minutes, scrolled
 from tui.modes.drill.view import BatchState, DrillView, Hint, Page
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, width_of, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -15,7 +15,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     hints = [_hint(entry, width) for entry in reversed(view.hints)]
     hint = [*chain(*hints[:1])]
     if not view.pages:
-        description = wrapped(
+        description = wrap_to_rows(
             f"{view.objective}." if view.objective else "Starting the drill.",
             width - 2,
             "text",
@@ -28,7 +28,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             ascii=ui.ascii,
         )
     newest, *older = reversed(view.pages)
-    description = wrapped(newest.message, width - 4, "text", "   ")
+    description = wrap_to_rows(newest.message, width - 4, "text", "   ")
     lines = [
         *hint,
         *_wrap_status(_newest_page(view, newest), width),
@@ -69,7 +69,7 @@ def _wrap_status(heading: Row, width: int) -> list[Row]:
 
 
 def _hint(entry: Hint, width: int) -> list[Row]:
-    return wrapped(
+    return wrap_to_rows(
         entry.text,
         width - 2,
         "accent",
@@ -78,6 +78,6 @@ def _hint(entry: Hint, width: int) -> list[Row]:
 
 
 def _older_page(page: Page, width: int) -> list[Row]:
-    return wrapped(
+    return wrap_to_rows(
         f"{page.name}: {page.message}", width - 2, "dim", f"   {format_minutes(page.at_s):>5}  batch {page.batch:<3} "
     )

@@ -8,7 +8,7 @@ from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import blocks_around
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
 def names(view: DrillView) -> list[str]:
@@ -35,7 +35,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 def _lines(change: Change, width: int, *, marked: bool) -> list[Row]:
     when = f"{'▸' if marked else ' '}{format_minutes(change.at_s):>5}  "
     author = f"{change.author_label}  "
-    first, *more = wrapped(change.text, width - 1, "text+cursor" if marked else "text", when + author)
+    first, *more = wrap_to_rows(change.text, width - 1, "text+cursor" if marked else "text", when + author)
     return [
         ((when, "cursor" if marked else "dim"), (author, "accent" if change.author == "trainee" else "warn"), first[1]),
         *more,

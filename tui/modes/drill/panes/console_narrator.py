@@ -6,7 +6,7 @@ from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is no diagnosis this many batches after the page.
 STUCK_BATCHES = 3
@@ -20,7 +20,9 @@ _DIALOG_ADVICE = {
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     text, style = suggest_next_step(view, ui.of(DrillState))
-    return fit(wrapped(text, width - 2, style, " ", lines_max=max(1, min(2, height))), width, height, ascii=ui.ascii)
+    return fit(
+        wrap_to_rows(text, width - 2, style, " ", lines_max=max(1, min(2, height))), width, height, ascii=ui.ascii
+    )
 
 
 def suggest_next_step(view: DrillView, state: DrillState) -> tuple[str, str]:

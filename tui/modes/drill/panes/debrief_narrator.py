@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.drill.view import Debrief, DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 NEXT_KEYS_HINT = "Press W to write the post-mortem, or A to repeat the drill with a new seed."
 NEXT_DRILL_HINT = "Press A to start again or q to quit."
@@ -17,7 +17,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         else (f"The drill ended early: {view.failure}.", "warn")
     )
     return fit(
-        wrapped(
+        wrap_to_rows(
             f"{text} {NEXT_KEYS_HINT if view.debrief is not None else NEXT_DRILL_HINT}",
             width - 2,
             style,

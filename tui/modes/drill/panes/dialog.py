@@ -10,7 +10,7 @@ from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
-from tui.widgets.drawing.spans import fit, width_of, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 LETTERS = "ABCDEFGH"
 HINT_CONFIRMATION = (
@@ -40,7 +40,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
                 height,
             )
         case "hint":
-            shown = [(), *wrapped(HINT_CONFIRMATION.format(view.hint_cost), width - 2, "text", " ")]
+            shown = [(), *wrap_to_rows(HINT_CONFIRMATION.format(view.hint_cost), width - 2, "text", " ")]
         case "resolve":
             shown = _resolve_rows(view, width)
         case _:
@@ -52,7 +52,7 @@ def _diagnosis_rows(view: DrillView, index: int, width: int, *, marked: bool) ->
     root_cause = view.root_causes[index]
     is_submitted = index == view.diagnosis_index
     lead = f"{'▸' if marked else ' '}{LETTERS[index]} {'●' if is_submitted else ' '} "
-    return wrapped(
+    return wrap_to_rows(
         root_cause,
         width - 2,
         "title+cursor" if marked else "accent" if is_submitted else "text",
@@ -64,7 +64,7 @@ def _diagnosis_rows(view: DrillView, index: int, width: int, *, marked: bool) ->
 
 def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
     """Render the trainee's summary and pinned evidence, which are not selectable."""
-    summary = wrapped(
+    summary = wrap_to_rows(
         view.summary or "none (press w to write one for the post-mortem)",
         width - 2,
         "text" if view.summary else "dim",
@@ -72,7 +72,7 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
         lines_max=2,
     )
     pinned = ", ".join(view.pinned) or "none (press e on a log line to pin its file)"
-    return [(), *summary, *wrapped(pinned, width - 2, "text" if view.pinned else "dim", " Evidence  ")]
+    return [(), *summary, *wrap_to_rows(pinned, width - 2, "text" if view.pinned else "dim", " Evidence  ")]
 
 
 def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, marked: bool) -> list[Row]:
@@ -93,7 +93,7 @@ def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, mar
         if width_of([*lines[-1], *part]) > width:
             lines.append([(" ", "")])
         lines[-1] += part
-    return [*map(tuple, lines), *wrapped(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
+    return [*map(tuple, lines), *wrap_to_rows(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
@@ -106,10 +106,10 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         "Press enter to resolve. The drill ends after two consecutive clean batches. "
         "If the latest batch is not clean, the request is rejected and appears in the timeline."
     )
-    diagnosis = wrapped(
+    diagnosis = wrap_to_rows(
         view.diagnosis or "none (press esc, then d to diagnose)",
         width - 2,
         "text" if view.diagnosis else "warn",
         " Diagnosis       ",
     )
-    return [(), tuple(batches), *diagnosis, (), *wrapped(explanation, width - 2, "text", " ")]
+    return [(), tuple(batches), *diagnosis, (), *wrap_to_rows(explanation, width - 2, "text", " ")]

@@ -11,7 +11,7 @@ from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
-from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
+from tui.widgets.drawing.spans import fit, width_of, window_around, wrap_to_rows
 
 NAME_CELLS = 11
 ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
@@ -91,7 +91,7 @@ def _wrapped_rows(
     if width_of(row) <= width:
         return [row]
     text_style = row[-1][1]
-    first, *more = wrapped(entry.text, width, text_style, " " * width_of(row[:-2]), "", max(1, height))
+    first, *more = wrap_to_rows(entry.text, width, text_style, " " * width_of(row[:-2]), "", max(1, height))
     lead = row[:-2]
     verb, style = row[-2]
     text = first[-1][0]

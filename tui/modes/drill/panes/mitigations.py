@@ -9,7 +9,7 @@ from scenarios.drill.rating import Rating
 from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import Debrief, DrillView, Mitigation, SettingEffect
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, listed, pad, width_of, wrapped
+from tui.widgets.drawing.spans import fit, join_names, pad, width_of, wrap_to_rows
 
 RATING_STYLES = {
     Rating.FIXES: "good",
@@ -28,7 +28,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = [] if debrief.mitigations else [((" You applied no mitigations.", "dim"),)]
     for entry in debrief.mitigations:
-        lines += [*_mitigation_rows(entry, width), *wrapped(entry.help, width - 2, "dim", "   ", lines_max=6)]
+        lines += [*_mitigation_rows(entry, width), *wrap_to_rows(entry.help, width - 2, "dim", "   ", lines_max=6)]
     lines += [(), *_single_setting_rows(debrief, width)]
     return fit(scrolled(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
 
@@ -40,16 +40,16 @@ def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
     result = (f"   {entry.result}", style)
     if width_of([name, result]) < width:
         return [(name, result)]
-    return [*wrapped(entry.setting, width - 2, "title", " "), *wrapped(entry.result, width - 2, style, "   ")]
+    return [*wrap_to_rows(entry.setting, width - 2, "title", " "), *wrap_to_rows(entry.result, width - 2, style, "   ")]
 
 
 def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     """Render the measured effect of each setting on its own, followed by the minimal fix."""
     if not debrief.measurable:
         return []
-    warnings = [row for text in debrief.warnings for row in wrapped(text, width - 2, "warn", " ")]
+    warnings = [row for text in debrief.warnings for row in wrap_to_rows(text, width - 2, "warn", " ")]
     if not debrief.setting_effects:
-        return [*warnings, *wrapped(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
+        return [*warnings, *wrap_to_rows(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
     name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in debrief.setting_effects))
     source = "measured on this host" if debrief.measured_locally else "reference measurement"
     lines: list[Row] = [
@@ -61,7 +61,9 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
         lines += _setting_effect_rows(entry, name_cells, width)
     return [
         *lines,
-        *wrapped(f"Minimal fix ({source}): {listed(debrief.minimal_fix) or 'none found'}", width - 2, "good", " "),
+        *wrap_to_rows(
+            f"Minimal fix ({source}): {join_names(debrief.minimal_fix) or 'none found'}", width - 2, "good", " "
+        ),
     ]
 
 
@@ -76,7 +78,7 @@ def _setting_effect_rows(entry: SettingEffect, name_cells: int, width: int) -> l
     elif width_of(whole := (*spans, rating, (f": {entry.served_note}", "dim"))) <= width:
         return [whole]
     else:
-        note = wrapped(entry.served_note, width - 2, "dim", "   ")
+        note = wrap_to_rows(entry.served_note, width - 2, "dim", "   ")
     if width_of([*spans, rating]) <= width:
         return [(*spans, rating), *note]
     return [tuple(spans), (("   ", ""), rating), *note]

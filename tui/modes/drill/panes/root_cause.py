@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -36,5 +36,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         ("Action items  " if not i else "              ", action, "text")
         for i, action in enumerate(debrief.action_items)
     ]
-    lines = [row for lead, text, style in parts for row in wrapped(text, width - 2, style, f" {lead}", lines_max=12)]
+    lines = [
+        row for lead, text, style in parts for row in wrap_to_rows(text, width - 2, style, f" {lead}", lines_max=12)
+    ]
     return fit(scrolled(ui, "root_cause", lines, height), width, height, ascii=ui.ascii)

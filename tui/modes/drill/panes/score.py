@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import bar, fit, width_of, wrapped
+from tui.widgets.drawing.spans import bar, fit, width_of, wrap_to_rows
 
 BAR_CELLS = 8
 BARS_MIN_WIDTH = 70  # minimum pane width
@@ -16,7 +16,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = (
-        wrapped(f"not scored: {debrief.unscored_reason}", width - 2, "warn", " ")
+        wrap_to_rows(f"not scored: {debrief.unscored_reason}", width - 2, "warn", " ")
         if debrief.unscored_reason
         else [((f" {debrief.total} of 100", "title"),)]
     )
@@ -26,6 +26,6 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         lead: Row = ((f" {part.name:<10}", "text"), (f"{part.points:>4g} of {part.max_points:<4}", style))
         if width >= BARS_MIN_WIDTH:
             lead = (*lead, (bar(part.points / part.max_points, BAR_CELLS, ascii=ui.ascii), style), ("  ", ""))
-        first, *more = wrapped(part.reason, width - width_of(lead), "dim", lines_max=8)
+        first, *more = wrap_to_rows(part.reason, width - width_of(lead), "dim", lines_max=8)
         lines += [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]
     return fit(scrolled(ui, "score", lines, height), width, height, ascii=ui.ascii)

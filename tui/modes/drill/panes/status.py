@@ -17,7 +17,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """
     state = ui.of(DrillState)
     if view.debrief is not None:
-        return fit([((f" {ui.last.text}" if ui.last else "", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([((f" {ui.status.text}" if ui.status else "", "dim"),)], width, height, ascii=ui.ascii)
     batch = view.shown_batch(state.batch)
     if batch is None:
         return [()]
@@ -41,6 +41,6 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     for key, label in keys:  # omit a hint that does not fit: a truncated file name would mislead
         more: list[Span] = [(f"   {key} ", "key"), (label, "dim")]
         spans += more if width_of([*spans, *more]) <= width else []
-    if ui.last:
-        spans += [("   last: ", "dim"), (ui.last.text, "text")]
+    if ui.status:
+        spans += [("   last: ", "dim"), (ui.status.text, "text")]
     return fit([spans], width, height, ascii=ui.ascii)

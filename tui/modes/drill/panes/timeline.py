@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.modes.drill.panes.rendering import batch_status, format_minutes, scrolled
 from tui.modes.drill.view import BatchState, Debrief, DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import clip, fit, pad, wrapped
+from tui.widgets.drawing.spans import clip, fit, pad, wrap_to_rows
 
 NAME_CELLS_MIN = 22
 COLUMN_CELLS = 5
@@ -31,7 +31,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     events = [
         row
         for at_s, text in debrief.events
-        for row in wrapped(text, width - 2, "text", f" {format_minutes(at_s):>5}  ", lines_max=4)
+        for row in wrap_to_rows(text, width - 2, "text", f" {format_minutes(at_s):>5}  ", lines_max=4)
     ]
     return fit(
         [*above, (), *scrolled(ui, "debrief_timeline", events, max(0, height - len(above) - 1))],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tui.modes.incidents.view import IncidentView, SettingInfo
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, width_of, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 LINES_MAX = 40  # per paragraph; the pane scrolls
 
@@ -24,18 +24,18 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _lines(view: IncidentView, width: int) -> list[Row]:
     incident = view.incident
     assert incident is not None
-    lines: list[Row] = wrapped(incident.title, width - 1, "title", f" {incident.number:02} ", "title")
+    lines: list[Row] = wrap_to_rows(incident.title, width - 1, "title", f" {incident.number:02} ", "title")
     if not incident.implemented:
         problem = (
             f"invalid spec: {incident.spec_error}"
             if incident.spec_error
             else "not implemented; only the original report is available"
         )
-        lines += wrapped(problem, width - 2, "bad" if incident.spec_error else "warn", " ")
+        lines += wrap_to_rows(problem, width - 2, "bad" if incident.spec_error else "warn", " ")
     for key, heading, texts in incident.sections:
         lines += [(), ((f" {heading}", "heading"),)]
         for text in texts:
-            lines += wrapped(text, width - 2, "", "  ", lines_max=LINES_MAX)
+            lines += wrap_to_rows(text, width - 2, "", "  ", lines_max=LINES_MAX)
         if key == "canonical" and incident.settings:
             lines += [(), ((" SETTINGS  broken → fixed", "heading"),)]
             lines += [row for setting in incident.settings for row in _setting_rows(setting, width)]
@@ -49,8 +49,8 @@ def _setting_rows(setting: SettingInfo, width: int) -> list[Row]:
     )
     live_note = "  live" if setting.live else ""
     head: Row = ((f"  {setting.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (live_note, "warn"))
-    description = wrapped(setting.help, width - 2, "dim", "    ", lines_max=LINES_MAX)
+    description = wrap_to_rows(setting.help, width - 2, "dim", "    ", lines_max=LINES_MAX)
     if width_of(head) <= width:
         return [head, *description]
     name, (_, style), live = head
-    return [(name, live), *wrapped(values, width - 2, style, "    ", lines_max=LINES_MAX), *description]
+    return [(name, live), *wrap_to_rows(values, width - 2, style, "    ", lines_max=LINES_MAX), *description]

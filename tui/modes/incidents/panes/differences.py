@@ -17,7 +17,7 @@ from scenarios.watch.differences import Change, Differences, Value
 from tui.modes.incidents.panes import final_texts, scrolling
 from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, group_digits, listed, pad, width_of, wrapped
+from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
 _MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
 _NAMES_MAX = 30
@@ -137,7 +137,7 @@ def render_table(comparison: Differences, width: int) -> list[list[Span]]:
 
 def _joined_names(names: tuple[str, ...]) -> str:
     """List a few short names in full, or else name the first and count the others."""
-    if len(names) <= _NAMES_LISTED_MAX and len(all_names := listed(names)) <= _NAMES_MAX:
+    if len(names) <= _NAMES_LISTED_MAX and len(all_names := join_names(names)) <= _NAMES_MAX:
         return all_names
     first = names[0] if len(names[0]) <= _NAMES_MAX else "…" + names[0][1 - _NAMES_MAX :]
     return f"{first} and {len(names) - 1} more" if len(names) > 1 else first
@@ -193,7 +193,10 @@ def _describe_fix(
 def _labelled(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
     """Wrap `text` beside a label. Return no lines if the text is empty."""
     lines = (
-        ["".join(part for part, _ in row) for row in wrapped(text, width - _LABEL_WIDTH - 1, style, "", lines_max=8)]
+        [
+            "".join(part for part, _ in row)
+            for row in wrap_to_rows(text, width - _LABEL_WIDTH - 1, style, "", lines_max=8)
+        ]
         if text
         else []
     )

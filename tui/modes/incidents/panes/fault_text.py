@@ -15,7 +15,7 @@ from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS
 from scenarios.watch.run_view import ObservedFault, RunView, describe_window_position, window_position
 from tui.modes.incidents.panes.run_status import effective_target
-from tui.widgets.drawing.spans import listed
+from tui.widgets.drawing.spans import join_names
 
 PAST_TENSE = {
     "pause": "paused",
@@ -106,7 +106,7 @@ def describe_active_fault(run: RunView, fault: ObservedFault) -> str:
     target = target_of(run, fault)
     singular, plural = PRESENT_TENSE.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
     if target.kind == "isolated":
-        return f"{listed(target.names, NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
+        return f"{join_names(target.names, NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
     return f"{describe_target(run, fault)} {plural if target.kind in ('all_links', 'between') else singular}"
 
 
@@ -168,7 +168,7 @@ def describe_target(run: RunView, fault: ObservedFault) -> str:
     kind, names = target_of(run, fault)
     match kind:
         case "isolated":
-            return listed(names, NAMES_MAX)
+            return join_names(names, NAMES_MAX)
         case "all_links":
             return "all links"
         case "responses":
@@ -200,4 +200,4 @@ def describe_role(name: str) -> str:
 
 def _counted_names(names: list[str]) -> str:
     """List names, counting repeated ones: "w1 ×2 and w2"."""
-    return listed([f"{name} ×{times}" if times > 1 else name for name, times in Counter(names).items()], NAMES_MAX)
+    return join_names([f"{name} ×{times}" if times > 1 else name for name, times in Counter(names).items()], NAMES_MAX)

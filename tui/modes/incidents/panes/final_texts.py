@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from scenarios.watch.differences import Texts
 from tui.modes.incidents.panes.texts import common_affix_lengths, differing_characters, spans_with_differences
 from tui.state import Span
-from tui.widgets.drawing.spans import ELLIPSIS, listed
+from tui.widgets.drawing.spans import ELLIPSIS, join_names
 
 GAP = 2
 WORD_MAX = 12  # an excerpt may end inside a longer word
@@ -46,7 +46,7 @@ def _names_by_text(texts: Mapping[str, str]) -> dict[str, str]:
     for name, text in texts.items():
         names.setdefault(text, []).append(name)
     return {
-        text: f"all {len(editors)}" if len(editors) == len(texts) > 1 else listed(editors)
+        text: f"all {len(editors)}" if len(editors) == len(texts) > 1 else join_names(editors)
         for text, editors in names.items()
     }
 

@@ -22,7 +22,7 @@ from tui.modes.incidents.panes.fault_text import (
 )
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row
-from tui.widgets.drawing.spans import count, width_of, wrapped
+from tui.widgets.drawing.spans import count, width_of, wrap_to_rows
 
 # The verb that offers each fault: "enter: pause w1 for 2.5 s".
 PROCESS_FAULT_WORDS = {
@@ -136,4 +136,4 @@ def _window_description(view: IncidentView, run: RunView, target: str) -> str:
 
 def _longest_that_fits(texts: tuple[str, ...], width: int, style: str) -> Row:
     text = next((text for text in texts if width_of([(text, "")]) + 2 <= width), texts[-1])
-    return wrapped(text, width - 1, style, " ", lines_max=1)[0]
+    return wrap_to_rows(text, width - 1, style, " ", lines_max=1)[0]

@@ -22,7 +22,7 @@ from tui.modes.incidents.panes.run_status import PHASES, notable_settings
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import duration, fit, grouped, listed
+from tui.widgets.drawing.spans import duration, fit, format_number, join_names
 from tui.widgets.narration import wrapped_sentence
 
 Sentence = tuple[str, str]  # text and style
@@ -84,7 +84,7 @@ def _describe_next_run(view: IncidentView, incident: IncidentDetails, side: str)
         for setting in incident.settings
         if settings[setting.name] != setting.default(side)
     ]
-    what = f"uses {listed(modified)}" if modified else "uses the default settings again"
+    what = f"uses {join_names(modified)}" if modified else "uses the default settings again"
     if len(modified) == 1:
         what += " as its only change"
     message = (
@@ -237,7 +237,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
             else " and ".join(f"the {variant_name(side)} run {description}" for side, description in results.items())
         )
         return (
-            f"Applied to both runs: {listed(view.pair[0].format_manual_actions())}. Result: {result}. "
+            f"Applied to both runs: {join_names(view.pair[0].format_manual_actions())}. Result: {result}. "
             "Press b or c to use the original faults.",
             "warn",
         )
@@ -264,7 +264,7 @@ def _describe_finished_runs(view: IncidentView, incident: IncidentDetails, ui: U
             else "Press tab and ↓ to select a setting. Press v to run both."
         )
         return f"{_describe_changed_run(view, incident, shown, modified)} {next_keys}", "text"
-    rules = listed(_violated_rules(view.runs[shown.variant], shown), 3)
+    rules = join_names(_violated_rules(view.runs[shown.variant], shown), 3)
     result = f"{_describe_result(shown)}{f': {rules}' if rules else ''}"
     return f"The {variant_name(shown.variant)} run {result}. Press v to run both variants with the same seed.", "text"
 
@@ -296,7 +296,7 @@ def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outco
     else:
         rerun_hint = " Press v to repeat these faults in both runs."
     if not fault_summary:
-        return f"{result} after manual actions: {listed(outcome.format_manual_actions())}.{rerun_hint}"
+        return f"{result} after manual actions: {join_names(outcome.format_manual_actions())}.{rerun_hint}"
     if not modified:
         return f"{fault_summary}: {result}.{rerun_hint}"
     is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and incident.missing_fix(final_outcome)
@@ -312,12 +312,14 @@ def _describe_changed_run(view: IncidentView, incident: IncidentDetails, outcome
     if outcome.verdict != "FAIL":
         lacking = incident.missing_fix(outcome) if broken else []
         fix_note = (
-            f" A reliable fix also needs {listed(lacking, 3)}." if 0 < len(lacking) < len(incident.minimal_fix) else ""
+            f" A reliable fix also needs {join_names(lacking, 3)}."
+            if 0 < len(lacking) < len(incident.minimal_fix)
+            else ""
         )
         return f"{message} passed{f' (before: {_violations(before)})' if before else ''}.{fix_note}"
-    rules = listed(_violated_rules(view.runs[outcome.variant], outcome), 3)
+    rules = join_names(_violated_rules(view.runs[outcome.variant], outcome), 3)
     failed = f"{'still ' if 0 < before <= outcome.violations.count else ''}{_describe_result(outcome)}"
-    failed += f" instead of {grouped(before)}" if before > outcome.violations.count else ""
+    failed += f" instead of {format_number(before)}" if before > outcome.violations.count else ""
     needed = _still_needed(incident, outcome) if broken else ""
     full_text = f"{message} {failed}{f': {rules}' if rules else ''}.{needed}"
     return full_text if len(full_text) <= TWO_ROWS_CHARS or not needed else f"{message} {failed}.{needed}"
@@ -333,23 +335,23 @@ def _still_needed(incident: IncidentDetails, outcome: Outcome) -> str:
     """Name the missing settings of the minimal fix, or failing that the other settings of the fixed variant."""
     if lacking := incident.missing_fix(outcome):
         return (
-            f" The fix also needs {listed(lacking, 3)}."
+            f" The fix also needs {join_names(lacking, 3)}."
             if len(lacking) < len(incident.minimal_fix)
-            else f" The fix is {listed(lacking, 3)}."
+            else f" The fix is {join_names(lacking, 3)}."
         )
     other_settings = [
         f"{setting.name}={setting.fixed}"
         for setting in incident.settings
         if outcome.settings.get(setting.name) != setting.fixed
     ]
-    return f" The fixed variant also sets {listed(other_settings, 3)}." if other_settings else ""
+    return f" The fixed variant also sets {join_names(other_settings, 3)}." if other_settings else ""
 
 
 def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
     """Explain why a run is inconclusive."""
     if run.answers and set(run.answers) == {NO_FAULT} and outcome.violations.count:
         impact = (
-            f"the run still had {_violations(outcome.violations.count)}: {listed(_violated_rules(run, outcome), 3)}"
+            f"the run still had {_violations(outcome.violations.count)}: {join_names(_violated_rules(run, outcome), 3)}"
         )
         why = "For a verdict, press v to run both variants with the fault."
         return f"You skipped the fault, and {impact}. {why}", "warn"
@@ -363,7 +365,7 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
             "warn",
         )
-    unmet = listed([name for name, met in outcome.conditions().items() if not met], UNMET_CONDITIONS_MAX)
+    unmet = join_names([name for name, met in outcome.conditions().items() if not met], UNMET_CONDITIONS_MAX)
     if outcome.manual_action_log and (fault_summary := manual_prompt.summarize_manual_faults(run)):
         # A killed process that was never restarted can leave the workload unfinished.
         unfinished = replace(run, faults=()).timed_out and not outcome.violations.count
@@ -384,13 +386,15 @@ def _describe_result(outcome: Outcome) -> str:
 
 
 def _violations(number: int) -> str:
-    return f"{grouped(number)} violation{'' if number == 1 else 's'}"
+    return f"{format_number(number)} violation{'' if number == 1 else 's'}"
 
 
 def _changed_settings(incident: IncidentDetails, outcome: Outcome) -> str:
     """List the settings that differ from the variant's defaults: "fencing=on"."""
     settings = {setting.name: setting.default(outcome.variant) for setting in incident.settings}
-    return listed([f"{name}={value}" for name, value in outcome.settings.items() if settings.get(name, value) != value])
+    return join_names(
+        [f"{name}={value}" for name, value in outcome.settings.items() if settings.get(name, value) != value]
+    )
 
 
 def _first_run_hint(view: IncidentView, incident: IncidentDetails) -> str:

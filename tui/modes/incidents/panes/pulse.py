@@ -16,7 +16,7 @@ from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, fit, grouped, width_of
+from tui.widgets.drawing.spans import count, fit, format_number, width_of
 
 BACKLOG_WARNING_BYTES = 64 * 1024  # fewer unread bytes are normal between two polls of the record files
 LABEL_CELLS = 28  # width reserved for a run's name and record count beside its glyphs
@@ -92,10 +92,10 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
         if modified:
             passed = outcome.verdict == "PASS"
             before = view.baseline_violations if side == "broken" else 0
-            result_text = outcome.verdict if passed else f"FAIL {grouped(outcome.violations.count)}"
+            result_text = outcome.verdict if passed else f"FAIL {format_number(outcome.violations.count)}"
             prefix: Span = (f" {NAMES[side]} ", "title")
             result: list[Span] = [
-                (f"FAIL {grouped(before)} → " if before else "", "bad"),
+                (f"FAIL {format_number(before)} → " if before else "", "bad"),
                 (result_text, "good" if passed else "bad"),
                 (f", {_classify_result(view, outcome)}" if before else "", "text"),
             ]

@@ -18,7 +18,7 @@ from tui.modes.incidents.panes.run_status import process_glyph
 from tui.modes.incidents.panes.servers import current_activity, server_label, values_of_server
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
-from tui.widgets.drawing.canvas import Canvas, Place
+from tui.widgets.drawing.canvas import Canvas, Point
 from tui.widgets.drawing.spans import width_of
 
 MIN_WIDTH = 44
@@ -37,7 +37,7 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
     radius_x = width / 2 - LABEL_CELLS - 1
     radius_y = middle_y
 
-    def position_at(fraction: float) -> Place:
+    def position_at(fraction: float) -> Point:
         """Return the position at a fraction of the circle, clockwise from the top."""
         angle = 2 * math.pi * fraction - math.pi / 2
         return round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle))
@@ -52,9 +52,9 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
     return [list(row) for row in canvas.rows()]
 
 
-def _thin_line(steps: list[tuple[Place, int]]) -> list[tuple[Place, int]]:
+def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
     """Drop repeated cells and corner cells, leaving a line one cell thick."""
-    line: list[tuple[Place, int]] = []
+    line: list[tuple[Point, int]] = []
     for place, step in steps:
         if line and line[-1][0] == place:
             continue

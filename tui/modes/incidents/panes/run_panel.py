@@ -28,7 +28,7 @@ from tui.modes.incidents.panes.values import (
 )
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrapped
+from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrap_to_rows
 
 GAP = 2
 CURVE_ROWS = 3  # rows that the cell grid leaves for each chart, if possible
@@ -79,7 +79,9 @@ def _preview(view: IncidentView, side: str, width: int, height: int) -> list[Row
         min_paragraphs = 1  # the settings are independent, and the minimal fix is listed first
     for kept in range(len(paragraphs), min_paragraphs - 1, -1):
         lines = [
-            row for text in paragraphs[:kept] for row in wrapped(text, width - 1, "text", " ", lines_max=height + 1)
+            row
+            for text in paragraphs[:kept]
+            for row in wrap_to_rows(text, width - 1, "text", " ", lines_max=height + 1)
         ]
         if lines and len(lines) <= height:
             return [(), *lines]

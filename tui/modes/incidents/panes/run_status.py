@@ -13,7 +13,7 @@ from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import SHAPES
-from tui.widgets.drawing.spans import count, grouped
+from tui.widgets.drawing.spans import count, format_number
 
 VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
 PHASES = {
@@ -69,7 +69,7 @@ def short_run_state(view: IncidentView, side: str, verb: str = "running", *, com
     run = view.runs.get(side)
     if run is not None and run.outcome is not None:
         violations = run.outcome.violations.count
-        return f"{run.outcome.verdict}{f' {grouped(violations)}' if violations else ''}", style
+        return f"{run.outcome.verdict}{f' {format_number(violations)}' if violations else ''}", style
     return text, style
 
 

@@ -10,7 +10,7 @@ from tui.modes.incidents.panes.run_status import CHANGED_MARK, NAMES
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView, SettingInfo
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, pad, window_around, wrapped
+from tui.widgets.drawing.spans import fit, pad, window_around, wrap_to_rows
 
 GAP = 2
 LIVE = "live (t)"
@@ -28,7 +28,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     description = " ".join(view.settings[selected_index].help.split())
     # The description takes priority over the other settings.
     description_rows = (
-        wrapped(description, width - 1, "dim", "  ", lines_max=height - 2) if height >= DESCRIPTION_HEIGHT_MIN else []
+        wrap_to_rows(description, width - 1, "dim", "  ", lines_max=height - 2)
+        if height >= DESCRIPTION_HEIGHT_MIN
+        else []
     )
     shown = window_around(len(view.settings), selected_index, height - 1 - len(description_rows))
     counter = f" {selected_index + 1} of {len(view.settings)}" if len(shown) < len(view.settings) else ""

@@ -30,7 +30,7 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
                 (", ", "dim"),
             ]
         spans.append((f"{variant_name(state.side)} run", "dim"))
-        short = ui.last.shortest
+        short = ui.status.shortest
         setting_spans: list[Span] = [("   setting ", "dim"), (state.setting or "–", "text")]
         # Omit the setting if the last action needs the space. The footer's label for the t key also names it.
         if not short or width_of([*spans, *setting_spans]) + len(f"{LAST_LABEL}{short}") <= width:
@@ -39,7 +39,7 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
         spans += [("incident ", "dim"), (state.slug or "–", "text")]
     if not ui.armed:
         spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
-    if ui.last:
+    if ui.status:
         room = width - width_of(spans) - len(LAST_LABEL)
-        spans += [(LAST_LABEL, "dim"), (ui.last.fitted(room), "text")]
+        spans += [(LAST_LABEL, "dim"), (ui.status.fitted(room), "text")]
     return [clip(tuple(spans), width)]

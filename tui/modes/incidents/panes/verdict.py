@@ -12,7 +12,7 @@ from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import visible_blocks
-from tui.widgets.drawing.spans import fit, group_digits, grouped, width_of, wrapped
+from tui.widgets.drawing.spans import fit, format_number, group_digits, width_of, wrap_to_rows
 
 LINES_MAX = 8  # per condition or violation
 VIOLATIONS_MIN = 3  # lines that are reserved for violations
@@ -31,7 +31,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             else "the verdict is computed from the records after the run"
         )
         return fit(
-            [head, *wrapped(why, width - 1, "bad" if run is not None and run.lost_reason else "dim", " ")],
+            [head, *wrap_to_rows(why, width - 1, "bad" if run is not None and run.lost_reason else "dim", " ")],
             width,
             height,
             ascii=ui.ascii,
@@ -61,7 +61,7 @@ def _conditions_that_fit(outcome: Outcome, width: int, height: int) -> list[list
     ]
     lines_max = max(1, min(LINES_MAX, height))
     parts = [
-        wrapped(text, width, style, glyph, glyph_style, lines_max=lines_max)
+        wrap_to_rows(text, width, style, glyph, glyph_style, lines_max=lines_max)
         for text, glyph, glyph_style, style in entries
     ]
     if sum(map(len, parts)) <= height:
@@ -81,7 +81,7 @@ def _rules(view: View, outcome: Outcome, max_width: int) -> list[Span]:
     rules = sorted(outcome.violations.by_rule.items(), key=lambda rule: -rule[1])
     for shown in range(len(rules), 0, -1):
         summary = "   " + ", ".join(
-            f"{grouped(count)} × {rule_display_name(view, rule)}" for rule, count in rules[:shown]
+            f"{format_number(count)} × {rule_display_name(view, rule)}" for rule, count in rules[:shown]
         )
         summary += f" +{len(rules) - shown}" if shown < len(rules) else ""
         if width_of([(summary, "")]) <= max_width:
@@ -101,7 +101,7 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
     blocks: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
         is_selected = i == min(ui.of(IncidentState).violation_index, len(outcome.violations.evidence) - 1)
-        first, *more = wrapped(
+        first, *more = wrap_to_rows(
             evidence.text,
             width,
             "text+cursor" if is_selected else "text",

@@ -17,7 +17,7 @@ class IncidentsScreen(ModeScreen):
     PANES = (Pane("incidents", "INCIDENTS"), Pane("incident_details", "DETAILS"))
     VIEW = IncidentView
     TITLE = "incident_title"
-    PULSE = "incident_pulse"
+    SUMMARY = "incident_pulse"
     NARRATOR = "incident_narrator"
 
     def body(self) -> ComposeResult:

@@ -29,5 +29,5 @@ class RecordsScreen(Overlay):
             lines.append(())
         return lines[:ROWS_MAX]
 
-    def closes(self) -> tuple[str, ...]:
+    def closing_keys(self) -> tuple[str, ...]:
         return ("enter",)

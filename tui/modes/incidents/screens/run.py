@@ -44,7 +44,7 @@ class RunScreen(ModeScreen):
     )
     VIEW = IncidentView
     TITLE = "incident_title"
-    PULSE = "incident_pulse"
+    SUMMARY = "incident_pulse"
     NARRATOR = "incident_narrator"
     _has_comparison = False
     _ascii = False

@@ -9,7 +9,7 @@ from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup
 from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import ELLIPSIS, clip, clock, fit, whole_clauses, width_of, window_around
+from tui.widgets.drawing.spans import ELLIPSIS, clip, clock, fit, truncate_at_clause, width_of, window_around
 
 LINES_PER_EVENT_MAX = 4
 # With fewer cells than this beside its time, node and kind, an event's text is truncated instead of wrapped.
@@ -83,7 +83,7 @@ def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_sel
     style = "cursor" if is_selected else "dim" if line.kind in ("VOTE", "START") else ""
     indent = width_of(head)
     if width - indent < FIRST_LINE_CELLS_MIN:
-        text = whole_clauses(line.text, max(0, width - indent - len(line.tail)))
+        text = truncate_at_clause(line.text, max(0, width - indent - len(line.tail)))
         return [clip((*head, *clip(((text, style),), width - indent - len(line.tail)), (line.tail, "accent")), width)]
     hanging_indent = indent if width - indent >= ALIGNED_CELLS_MIN else NARROW_INDENT
     first, *rest = _wrap_text(line.text, line.tail, indent, hanging_indent, width)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from cluster.commands import Roster, parse, resolve
-from cluster.commands.model import Cut, CutShape, Isolate, Throttle
+from cluster.commands.model import Isolate, Partition, ShapedPartition, Throttle
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.faults.plan import FaultPlan, LinkFault, partition_sides
 from cluster.telemetry.view import ClusterView
@@ -48,7 +48,7 @@ def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
     command = parse(text)
     if isinstance(command, Throttle):
         return hints(f"limits each link to {command.bytes_per_s:,} bytes per second")
-    if not isinstance(command, Cut | CutShape | Isolate):
+    if not isinstance(command, Partition | ShapedPartition | Isolate):
         return ()
     if command.drawn:
         command.resolved(roster)

@@ -21,7 +21,7 @@ from tui.modes.lab.panes.folding import group_lines
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, state_name, states_of
-from tui.widgets.drawing.spans import clip, clock, count, duration, fit, listed, width_of, wrapped
+from tui.widgets.drawing.spans import clip, clock, count, duration, fit, join_names, width_of, wrap_to_rows
 from tui.widgets.log_cells import first_overwritten_index
 
 LABEL_CELLS = 11
@@ -83,7 +83,7 @@ def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
 
 def _labelled_rows(label: str, text: str, width: int, style: str = "") -> list[Row]:
     """Return a label and its text, wrapped to at most three rows."""
-    return wrapped(text, width, style, lead=f"{label:<{LABEL_CELLS}}", lead_style="axis", lines_max=3)
+    return wrap_to_rows(text, width, style, lead=f"{label:<{LABEL_CELLS}}", lead_style="axis", lines_max=3)
 
 
 # ---- facts --------------------------------------------------------------------------------------------------------
@@ -127,7 +127,7 @@ def _process_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     if node.node in voters_of(view) and node.process == "up":
         reached = reachable_voters(view, blocked_links(view), node.node)
         quorum = quorum_size(view)
-        text = f"{listed(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
+        text = f"{join_names(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
         lines += _labelled_rows("reaches", text, width, "" if len(reached) >= quorum else "bad")
     return lines
 
@@ -281,12 +281,12 @@ def _event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     for line in reversed(related[-EVENTS_MAX:]):
         reporters = [name for name in line.nodes if name]
         prefix = (
-            f"{listed(sorted_by_number(reporters), 4)}: "
+            f"{join_names(sorted_by_number(reporters), 4)}: "
             if reporters not in ([], [node.node]) and not line.fault
             else ""
         )
         kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
         time_text = f"{clock(line.first_us, zero_us)} "
-        first, *rest = wrapped(prefix + line.text + line.tail, width, "", lead=time_text + kind[0])
+        first, *rest = wrap_to_rows(prefix + line.text + line.tail, width, "", lead=time_text + kind[0])
         lines += [((time_text, "dim"), kind, first[1]), *rest]
     return lines if len(lines) > 1 else []

@@ -30,10 +30,10 @@ from cluster.telemetry.quorum import (
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import is_partitioned, side_letter
-from tui.modes.lab.panes.recent_events import just_now
+from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import states_of
-from tui.widgets.drawing.spans import count, fit, listed
+from tui.widgets.drawing.spans import count, fit, join_names
 from tui.widgets.narration import wrapped_sentence
 
 # (text, style)
@@ -104,10 +104,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if hint is not None and hint.key and (hint.is_read_only or not ui.observer):
         text = f"{text} {hint.key}"
     rows = wrapped_sentence(text, style, ui, width, height)
-    if ui.presenting and (recent := just_now(view)):  # the status row, which normally has this, shows the pressed keys
+    if ui.presenting and (
+        recent := describe_recent_leader_change(view)
+    ):  # the status row, which normally has this, shows the pressed keys
         forms = [
             wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height)
-            for text in (recent, just_now(view, brief=True))
+            for text in (recent, describe_recent_leader_change(view, brief=True))
         ]
         rows += next((form for form in forms if len(rows) + len(form) <= height), [])
     return fit(rows, width, height)
@@ -133,7 +135,7 @@ def situation(view: ClusterView) -> Hashable:
     """Identify what the sentence describes. The result stays equal while only a backlog or an elapsed time changes."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _no_write_commits:
-        stalled = [(quorum.leader, quorum.count) for quorum in quorum_statuses(view) if quorum.word == NO_WRITES]
+        stalled = [(quorum.leader, quorum.count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES]
         return rule, stalled[0], tuple(sorted(faulty_disks(view).items()))
     if rule is _catching_up:
         leader = _leader(view)
@@ -161,7 +163,7 @@ def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sen
 def _check_violated(view: ClusterView) -> Sentence | None:
     """Report a violated check, preferring lost writes."""
     violated = sorted(
-        (check for check in view.lights.values() if check.state == "violated"), key=lambda check: check.light != "acked"
+        (check for check in view.checks.values() if check.state == "violated"), key=lambda check: check.light != "acked"
     )
     if not violated:
         return None
@@ -220,13 +222,13 @@ def _leaderless(view: ClusterView) -> Sentence | None:
 
 def _no_write_commits(view: ClusterView) -> Sentence | None:
     """Report a leader that has quorum contact but cannot persist writes."""
-    blocked_quorum = next((quorum for quorum in quorum_statuses(view) if quorum.word == NO_WRITES), None)
+    blocked_quorum = next((quorum for quorum in quorum_statuses(view) if quorum.status == NO_WRITES), None)
     if blocked_quorum is None:
         return None
     leader = view.nodes[blocked_quorum.leader].state
     pending = leader.last_index - leader.commit if leader is not None else 0
     pending_note = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
-    stalled = f"Writes are stalled under leader {blocked_quorum.leader}: {blocked_quorum.why}."
+    stalled = f"Writes are stalled under leader {blocked_quorum.leader}: {blocked_quorum.reason}."
     if blocked_quorum.count < quorum_size(view):
         return (
             f"{stalled} {blocked_quorum.count} of {len(voters_of(view))} voters can write to disk, "
@@ -284,7 +286,9 @@ def _network_partitioned(view: ClusterView) -> Sentence | None:
         return _describe_partial_partition(view, leader, len(blocked))
     reachable = len(reachable_voters(view, blocked, leader.node))
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
-    tail = f"{listed(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
+    tail = (
+        f"{join_names(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
+    )
     return (
         f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(reachable, 'voter')} "
         f"and can commit. {tail}",
@@ -310,7 +314,7 @@ def _nodes_paused(view: ClusterView) -> Sentence | None:
         return None
     verb = "is" if len(paused) == 1 else "are"
     return (
-        f"{listed(paused)} {verb} paused, which peers cannot distinguish from a crash. {_fault_tolerance(view)}",
+        f"{join_names(paused)} {verb} paused, which peers cannot distinguish from a crash. {_fault_tolerance(view)}",
         "warn",
     )
 
@@ -320,7 +324,7 @@ def _nodes_down(view: ClusterView) -> Sentence | None:
     if not down:
         return None
     verb = "is" if len(down) == 1 else "are"
-    return f"{listed(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_fault_tolerance(view)}", "warn"
+    return f"{join_names(down)} {verb} down{_describe_unexpected_exit(view, down)}. {_fault_tolerance(view)}", "warn"
 
 
 def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
@@ -404,7 +408,7 @@ def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
 def _healthy(view: ClusterView) -> Sentence | None:
     leader = _leader(view)
     if view.lab is not None and view.lab.mistakes:
-        bugs = f"Injected bug{'s' if len(view.lab.mistakes) > 1 else ''}: {listed(view.lab.mistakes)}"
+        bugs = f"Injected bug{'s' if len(view.lab.mistakes) > 1 else ''}: {join_names(view.lab.mistakes)}"
         return f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
     durable = f"Every acknowledged write is on at least {count(quorum_size(view), 'disk')}."
     return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"
@@ -454,15 +458,15 @@ def _describe_leader(view: ClusterView) -> str:
     leader = current_leader(view)
     if leader is None:
         candidates = [node for node, state in states_of(view).items() if state == "candidate"]
-        return f"No leader{f': {listed(candidates)} is requesting votes' if len(candidates) == 1 else ''}."
+        return f"No leader{f': {join_names(candidates)} is requesting votes' if len(candidates) == 1 else ''}."
     node = leader.node
     term = leader.term
     if view.nodes[node].process == "paused":
         return f"Leader {node} (term {term}) is paused."
     stale = [name for name, state in states_of(view).items() if state == "stale"]
     if stale:
-        unaware = f"{listed(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
-        return f"{listed([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."
+        unaware = f"{join_names(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
+        return f"{join_names([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."
     reachable = len(reachable_voters(view, blocked_links(view), node))
     return f"Leader {node} (term {term}) reaches {reachable} of {len(voters_of(view))} voters."
 

@@ -23,7 +23,7 @@ from tui.modes.lab.panes.detector.pair import NodePair, default_observer, notabl
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import sentence_and_hint
 from tui.widgets.drawing.node_glyphs import state_name, states_of
-from tui.widgets.drawing.spans import count, duration, listed
+from tui.widgets.drawing.spans import count, duration, join_names
 
 EVENTS_MAX = 12
 
@@ -84,12 +84,12 @@ def _active_fault_summary(view: ClusterView) -> list[str]:
 
 
 def _describe_checks(view: ClusterView) -> str:
-    states = [check.state for check in view.lights.values()]
+    states = [check.state for check in view.checks.values()]
     if not states:
         return "No check results yet."
     failures = [
         f"{display_check(check.light)}: {describe_check(check)}"
-        for check in view.lights.values()
+        for check in view.checks.values()
         if check.state == "violated"
     ]
     if failures:
@@ -103,8 +103,8 @@ def reasons(view: ClusterView) -> list[str]:
     rejections: list[why.Line] = []
     if current_leader(view) is not None:
         rejections = why.vote_rejections(view)
-    elif view.reigns:
-        view = replace(view, votes=tuple(vote for vote in view.votes if vote.at_us >= view.reigns[-1].ended_us))
+    elif view.leader_terms:
+        view = replace(view, votes=tuple(vote for vote in view.votes if vote.at_us >= view.leader_terms[-1].ended_us))
     return [plain(with_full_stop(text)) for block in why.blocks(view) if block != rejections for text, _ in block]
 
 
@@ -136,9 +136,9 @@ def node(view: ClusterView, name: NodeId) -> str:
     )
     suspects = [belief.node for belief in report.beliefs if not belief.alive]
     details = [f"has committed up to entry {report.commit}"] if not voter_note else []
-    details += [f"suspects {listed(suspects)}"] if suspects else []
+    details += [f"suspects {join_names(suspects)}"] if suspects else []
     disk = disk_cause(view, name)
-    return f"{listed([f'{name} {role_text}{side}{voter_note}', *details])}.{f' Its {disk}.' if disk else ''}"
+    return f"{join_names([f'{name} {role_text}{side}{voter_note}', *details])}.{f' Its {disk}.' if disk else ''}"
 
 
 def describe_phi_chart(view: ClusterView, observer: NodeId = "", peer: NodeId = "") -> list[str]:
@@ -182,4 +182,4 @@ def describe_events(view: ClusterView) -> list[str]:
 
 
 def _describe_event(line: LineGroup) -> str:
-    return f"{listed(line.nodes) or 'the lab'}, {display_tag(line.kind).lower()}: {line.text}{line.tail}"
+    return f"{join_names(line.nodes) or 'the lab'}, {display_tag(line.kind).lower()}: {line.text}{line.tail}"

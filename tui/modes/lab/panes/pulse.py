@@ -48,8 +48,10 @@ def _side_spans(
     spans: list[Span] = []
     if is_partitioned(view):
         spans.append((f"{side_letter(number)} ", f"{side_style(number)}+bold"))
-    spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.word, QUORUM_STYLES[quorum.word])]
-    spans += [(f", {quorum.why}", QUORUM_STYLES[quorum.word])] if quorum.why and not is_partitioned(view) else []
+    spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.status, QUORUM_STYLES[quorum.status])]
+    spans += (
+        [(f", {quorum.reason}", QUORUM_STYLES[quorum.status])] if quorum.reason and not is_partitioned(view) else []
+    )
     spans.append((" [", "faint"))
     order = [n for n in side if n in voters] + [n for n in side if n not in voters]
     spans += [(shape(states[node], ui.ascii), states[node]) for node in order if node in states]
@@ -96,7 +98,7 @@ def _metric_forms(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
 
 def check_summary(view: ClusterView, ui: UiState) -> list[Span]:
     """Summarize the checks by their worst status: violated, unknown or passing."""
-    states = [check.state for check in view.lights.values()]
+    states = [check.state for check in view.checks.values()]
     violated = states.count("violated")
     unknown = states.count("unknown")
     if violated:

@@ -13,14 +13,16 @@ from tui.widgets.drawing.spans import duration
 SHOWN_FOR_US: Micros = 5 * SECOND
 
 
-def just_now(view: ClusterView, *, brief: bool = False) -> str:
+def describe_recent_leader_change(view: ClusterView, *, brief: bool = False) -> str:
     """Describe a recent gap or overlap of leaders, or return "". `brief` omits how it ended.
 
     Example: `n4 and n5 were both leader for 160 ms; n5 stepped down: no majority answered for 300 ms`.
     """
     if view.closed:
         return ""
-    incidents = [incident for old, new in pairwise(view.reigns[-8:]) for incident in _gap_or_overlap(view, old, new)]
+    incidents = [
+        incident for old, new in pairwise(view.leader_terms[-8:]) for incident in _gap_or_overlap(view, old, new)
+    ]
     at_us, event, ending = max(incidents, default=(0, "", ""))
     if not (event and 0 <= view.now_us - at_us < SHOWN_FOR_US):
         return ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.fault_preview import targets
-from tui.modes.lab.panes.recent_events import just_now
+from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.modes.lab.state import LabState
 from tui.shell.footer import LAST_LABEL
 from tui.state import Row, Span, UiState
@@ -16,7 +16,7 @@ NAMES_MAX = 8
 def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return the targets, last command and undo action, or a getting-started hint for a new user."""
     state = ui.of(LabState)
-    if ui.newcomer and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
+    if ui.is_new_user and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
         return [_getting_started_hint(width)]
     spans: list[Span] = [
         (" target ", "dim"),
@@ -29,12 +29,23 @@ def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
         spans += [("   ", ""), ("disarmed (! to arm)", "warn")]
     if ui.filter:
         spans += [("   filter ", "dim"), (ui.filter, "accent")]
-    if recent := just_now(view):
+    if recent := describe_recent_leader_change(view):
         spans.append(("   just now ", "dim"))
         free_cells = width - sum(len(text) for text, _ in spans)
-        return [clip((*spans, (recent if len(recent) <= free_cells else just_now(view, brief=True), "accent")), width)]
-    if ui.last:
-        spans += [(LAST_LABEL, "dim"), (ui.last.text, "warn" if ui.last.failed else "text")]
+        return [
+            clip(
+                (
+                    *spans,
+                    (
+                        recent if len(recent) <= free_cells else describe_recent_leader_change(view, brief=True),
+                        "accent",
+                    ),
+                ),
+                width,
+            )
+        ]
+    if ui.status:
+        spans += [(LAST_LABEL, "dim"), (ui.status.text, "warn" if ui.status.failed else "text")]
     if state.undo and not ui.observer:
         spans.append(("   undo ", "dim"))
         spans.append((state.undo.fitted(width - width_of(spans)), "text"))

@@ -89,15 +89,19 @@ def _mode_spans(view: ClusterView, ui: UiState) -> list[Span]:
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
         speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
         lab_status = (
-            ", lab stopped" if view.closed else f", frozen {_whole_seconds(view.stood_us)}" if view.frozen else ""
+            ", lab stopped"
+            if view.closed
+            else f", frozen {_whole_seconds(view.freeze_duration_us)}"
+            if view.frozen
+            else ""
         )
         return [("REPLAY", "badge"), (f" {time_text}{' paused' if ui.paused else speed}", ""), (lab_status, "warn")]
     if view.closed:
         return [("STOPPED", "badge.bad"), (f" {time_text}", "")]
     if view.frozen:
-        return [("FROZEN", "badge.warn"), (f" {_whole_seconds(view.stood_us)} at {time_text}", "")]
-    if view.until:
-        return [(f"UNTIL {view.until.rpartition(' ')[2].upper()}", "badge.warn"), (f" {time_text}", "")]
+        return [("FROZEN", "badge.warn"), (f" {_whole_seconds(view.freeze_duration_us)} at {time_text}", "")]
+    if view.freeze_condition:
+        return [(f"UNTIL {view.freeze_condition.rpartition(' ')[2].upper()}", "badge.warn"), (f" {time_text}", "")]
     return [("LIVE", "badge"), (f" {time_text}", "")]
 
 

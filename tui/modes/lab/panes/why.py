@@ -25,7 +25,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.causes import disk_cause, lag_cause, process_cause
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import count, duration, fit, listed, whole_paragraphs, wrapped
+from tui.widgets.drawing.spans import count, duration, fit, fit_paragraphs, join_names, wrap_to_rows
 
 # Older vote rejections are no longer relevant.
 REJECTION_AGE_MAX_US = 60_000_000
@@ -40,9 +40,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     paragraphs: list[list[Row]] = []
     for question, *answers in blocks(view):
         gap: list[Row] = [(("", ""),)] if paragraphs and height > 12 else []
-        paragraphs.append([*gap, *wrapped(question[0], width, question[1], lines_max=3 if answers else 5)])
-        paragraphs += [wrapped(text, width, style, lead="  ", lines_max=4) for text, style in answers]
-    return fit(whole_paragraphs(paragraphs, height, "  … more"), width, height, ascii=ui.ascii)
+        paragraphs.append([*gap, *wrap_to_rows(question[0], width, question[1], lines_max=3 if answers else 5)])
+        paragraphs += [wrap_to_rows(text, width, style, lead="  ", lines_max=4) for text, style in answers]
+    return fit(fit_paragraphs(paragraphs, height, "  … more"), width, height, ascii=ui.ascii)
 
 
 def blocks(view: ClusterView) -> list[list[Line]]:
@@ -91,11 +91,11 @@ def leadership(view: ClusterView) -> list[Line]:
     writable = [voter for voter in group if can_store(view, voter)]
     if len(writable) < quorum:
         writable_text = (
-            f"only {listed(writable)} can write to disk" if writable else "no reachable voter can write to disk"
+            f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"
         )
         lines.append((f"Votes must be persisted, but {writable_text}, and {quorum} of {total} are needed.", "bad"))
         return lines
-    names = listed(group)
+    names = join_names(group)
     if leader is not None and leader.node not in group:
         lines.append(
             (
@@ -112,11 +112,11 @@ def leadership(view: ClusterView) -> list[Line]:
 
 
 def _leadership_question(view: ClusterView, leader: NodeState | None) -> str:
-    if leader is None and not view.reigns:
+    if leader is None and not view.leader_terms:
         since = view.now_us - (view.lab.at_us if view.lab else view.now_us)
         return f"Why is there no leader yet? The lab started {duration(since)} ago."
     if leader is None:
-        ended = view.reigns[-1].ended_us
+        ended = view.leader_terms[-1].ended_us
         detail = (
             f"The last leader was lost {duration(view.now_us - ended)} ago."
             if ended
@@ -140,22 +140,24 @@ def _unavailable_voters(view: ClusterView) -> list[str]:
         if cause
     ]
     texts += [f"{v}'s {cause}" for v, cause in ((v, disk_cause(view, v)) for v in voters) if cause]
-    return [listed(texts, 8) + "."] if texts else []
+    return [join_names(texts, 8) + "."] if texts else []
 
 
 def _describe_missing_quorum(view: ClusterView, group: list[NodeId], quorum: int, total: int) -> str:
     needed = f"{quorum} of {total} are needed"
     if not group:
-        return f"No voter is running yet; {needed}." if not view.reigns else f"No voter is running; {needed}."
+        return f"No voter is running yet; {needed}." if not view.leader_terms else f"No voter is running; {needed}."
     if is_partitioned(view):
         sides = []
         for side, members in enumerate(view.sides):
             running = [v for v in voters_of(view) if v in members and is_running(view.nodes[v])]
             sides.append(f"{len(running)} on side {side_letter(side)}")
-        return f"No side has a quorum. Running voters: {listed(sides)}; {needed}."
+        return f"No side has a quorum. Running voters: {join_names(sides)}; {needed}."
     if len(group) == 1:
         return f"{group[0]} reaches no other running voter, and {needed}: no candidate can win."
-    return f"At most {count(len(group), 'voter')} are connected ({listed(group)}), and {needed}: no candidate can win."
+    return (
+        f"At most {count(len(group), 'voter')} are connected ({join_names(group)}), and {needed}: no candidate can win."
+    )
 
 
 def _describe_candidates(view: ClusterView, group: list[NodeId]) -> list[Line]:
@@ -182,8 +184,8 @@ def _describe_votes(view: ClusterView, candidate: NodeId, term: int, pre: bool) 
     rejecting = [node for node, granted in votes.items() if not granted]
     if not votes:
         return ": no responses yet"
-    parts = [f"granted by {listed(granting)}"] if granting else []
-    parts += [f"rejected by {listed(rejecting)}"] if rejecting else []
+    parts = [f"granted by {join_names(granting)}"] if granting else []
+    parts += [f"rejected by {join_names(rejecting)}"] if rejecting else []
     return ": " + ", ".join(parts) + f" ({quorum_size(view)} needed, including its own)"
 
 
@@ -243,7 +245,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     more = f" (and {count(waiting - 1, 'more', 'more')} after it)" if waiting > 1 else ""
     lines: list[Line] = [(f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")]
     holders_text = (
-        f"only {listed(holders)} {'has' if len(holders) == 1 else 'have'} it"
+        f"only {join_names(holders)} {'has' if len(holders) == 1 else 'have'} it"
         if holders
         else "no node has confirmed it yet"
     )
@@ -251,7 +253,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     if own_disk:
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
     for cause, nodes in _group_by_cause(causes_by_node).items():
-        lines.append((f"{listed(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
+        lines.append((f"{join_names(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
     if len(reachable_voters(view, blocked, leader.node)) < quorum:
         lines.append((_describe_entry_outlook(view, leader, blocked), "bad"))
     return lines
@@ -264,7 +266,7 @@ def lagging_followers(view: ClusterView) -> list[Line]:
         return []
     links = faulty_links(view)
     causes = _group_by_cause([(peer.node, lag_cause(view, links, leader, peer)) for peer in leader.progress])
-    lines = [(f"{listed(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
+    lines = [(f"{join_names(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
     if not lines:
         return []
     lags = {peer.node: leader.last_index - peer.match_index for peer in leader.progress}
@@ -325,4 +327,4 @@ def _describe_rejection(view: ClusterView, votes: list[VoteGiven]) -> str:
     age = duration(view.now_us - vote.at_us)
     reason = vote.reason or "no reason given"
     request = f"{vote.candidate}'s {vote_kind} request for term {vote.term}"
-    return f"{age} ago{repeat_note}: {listed(voters)} rejected {request}: “{reason}”"
+    return f"{age} ago{repeat_note}: {join_names(voters)} rejected {request}: “{reason}”"

@@ -17,7 +17,7 @@ class LabScreen(ModeScreen):
     """
 
     TITLE = "title"
-    PULSE = "pulse"
+    SUMMARY = "pulse"
     NARRATOR = "narrator"
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:

@@ -19,8 +19,8 @@ class InspectorScreen(Overlay):
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
         return list(self._painter.rows("inspector", view, ui, width, ROWS_MAX))
 
-    def closes(self) -> tuple[str, ...]:
+    def closing_keys(self) -> tuple[str, ...]:
         return ("enter",)
 
-    def turns(self) -> dict[str, int]:
+    def item_keys(self) -> dict[str, int]:
         return {"left": -1, "right": 1}

@@ -27,7 +27,7 @@ class ServerProcesses:
     def __init__(self, name: str, port_count: int) -> None:
         base = rundir.base_dir(f"{tempfile.gettempdir()}/faultline-{os.getuid()}-bench")
         rundir.remove_stale(base)
-        self._run_dir = rundir.make(base)
+        self._run_dir = rundir.create_run_dir(base)
         self.path = self._run_dir.path / name
         self.path.mkdir()
         self._ports = ports.allocate(port_count)

@@ -126,7 +126,7 @@ def _is_settled(view: ClusterView) -> bool:
 
 async def _time_failover(lab: BenchLab, order: str) -> Micros:
     """Inject the fault, and return the time until the next leader announces itself."""
-    stopwatch = _Stopwatch(max((reign.term for reign in lab.view.reigns), default=0))
+    stopwatch = _Stopwatch(max((reign.term for reign in lab.view.leader_terms), default=0))
     lab.listen(stopwatch.on_event)
     await lab.submit(order)
     await lab.until(lambda view: stopwatch.took_us is not None, "the next leader", WITHIN_S)

@@ -39,7 +39,7 @@ MOMENTS = {
 
 
 def ui_at(step: str, **fields: object) -> UiState:
-    return ui_state(replace(DemoState((load_recorded_runs().slug,), step=step), **fields), screen="demo", lab=False)
+    return ui_state(replace(DemoState((load_recorded_runs().slug,), step=step), **fields), screen="demo", has_lab=False)
 
 
 def text_at(
@@ -68,7 +68,7 @@ def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
                     text = "".join(part for part, _ in row)
                     assert cell_len(text) == len(text) <= width, (moment, text)
                     assert not ascii_only or text.isascii(), (moment, text)
-                    assert all(sheet.known(style) for _, style in row for sheet in sheets), (moment, row)
+                    assert all(sheet.is_defined(style) for _, style in row for sheet in sheets), (moment, row)
 
 
 @pytest.mark.parametrize("size", SIZES[:2])

@@ -135,7 +135,7 @@ def test_rows_fit_their_pane_and_are_hashable(name: str, sizes: tuple[tuple[int,
                 for row in rows:
                     text = "".join(text for text, _ in row)
                     assert cell_len(text) == len(text) <= width, (where, text)
-                    assert all(sheet.known(style) for sheet in sheets for _, style in row), (where, row)
+                    assert all(sheet.is_defined(style) for sheet in sheets for _, style in row), (where, row)
                     hash(row)
                 if ui.ascii and name not in ("incident_title",):
                     assert all("".join(text for text, _ in row).translate(SEED_SIGNS).isascii() for row in rows), where

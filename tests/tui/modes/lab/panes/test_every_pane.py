@@ -80,7 +80,7 @@ def test_rows_fit_their_pane_and_are_hashable(name: str) -> None:
                     assert cell_len(text) == len(text) <= width, (*where, text)
                     assert "\n" not in text, where
                     assert not ui.ascii or text.isascii(), (*where, text)
-                    assert all(sheet.known(style) for _, style in row for sheet in sheets), (*where, row)
+                    assert all(sheet.is_defined(style) for _, style in row for sheet in sheets), (*where, row)
 
 
 @pytest.mark.parametrize("name", PANES)

@@ -35,7 +35,7 @@ def test_panes_do_not_change_while_frozen(view: ClusterView) -> None:
 @pytest.mark.parametrize("view", SAMPLES)
 def test_no_node_looks_silent_or_paused_after_resume(view: ClusterView) -> None:
     on = views.released(views.stopped(view))
-    assert (states_of(on), on.frozen, on.stood_us) == (states_of(view), False, 0)
+    assert (states_of(on), on.frozen, on.freeze_duration_us) == (states_of(view), False, 0)
     ages = {name: view.now_us - node.state.at_us for name, node in view.nodes.items() if node.state is not None}
     assert {
         name: on.now_us - node.state.at_us for name, node in on.nodes.items() if node.state is not None
@@ -68,7 +68,7 @@ def test_pending_writes_do_not_age_while_frozen() -> None:
     leader = view.nodes["n3"].state
     assert leader is not None
     view = fold_all(view, [replace(leader, at_us=view.now_us, last_index=leader.commit + 2)])
-    assert view.waiting.since_us
+    assert view.commit_progress.since_us
     assert quorum_statuses(views.released(views.stopped(view))) == quorum_statuses(view)
 
 

@@ -8,7 +8,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
-from tui.modes.lab.panes.recent_events import just_now
+from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
 
 def later(view: ClusterView, by_us: int, *events: e.Event) -> ClusterView:
@@ -29,33 +29,36 @@ def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
 
 def test_overlap_is_reported_after_old_leader_steps_down() -> None:
     view = deposed(views.healthy())
-    assert just_now(view) == "n2 and n3 were both leader for 160 ms; n3 stepped down: no majority answered for 300 ms"
-    assert just_now(later(view, 4 * SECOND)) == just_now(view)
-    assert just_now(later(view, 5 * SECOND)) == ""
+    assert (
+        describe_recent_leader_change(view)
+        == "n2 and n3 were both leader for 160 ms; n3 stepped down: no majority answered for 300 ms"
+    )
+    assert describe_recent_leader_change(later(view, 4 * SECOND)) == describe_recent_leader_change(view)
+    assert describe_recent_leader_change(later(view, 5 * SECOND)) == ""
     assert [line.kind for line in view.log[-2:]] == ["LEADER", "RESIGN"]
 
 
 def test_duration_is_independent_of_pace() -> None:
     slow = fold_all(views.healthy(), [e.PlanChanged(views.NOW, FaultPlan(4, pace=0.1), (views.names(5),))])
-    assert "were both leader for 160 ms of lab time" in just_now(deposed(slow, 1_600 * MS))
+    assert "were both leader for 160 ms of lab time" in describe_recent_leader_change(deposed(slow, 1_600 * MS))
 
 
 def test_gap_is_reported_after_election() -> None:
     view = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "down", 0, 1, "SIGKILL")])
-    assert just_now(view) == ""
+    assert describe_recent_leader_change(view) == ""
     view = fold_all(view, [e.RoleTaken("n5", views.NOW + 210 * MS, "leader", 9, "n5", "votes")])
-    assert just_now(view) == "no leader for 210 ms; n5 elected in term 9"
+    assert describe_recent_leader_change(view) == "no leader for 210 ms; n5 elected in term 9"
 
 
 def test_healthy_or_new_cluster_reports_nothing() -> None:
-    assert [just_now(view()) for view in (views.healthy, views.fresh, views.fifty)] == ["", "", ""]
+    assert [describe_recent_leader_change(view()) for view in (views.healthy, views.fresh, views.fifty)] == ["", "", ""]
 
 
 def test_paused_leader_is_not_an_overlap() -> None:
     paused = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "paused", 103, 1, "SIGSTOP")])
     awake = fold_all(deposed(paused), [])
     assert (
-        just_now(awake)
+        describe_recent_leader_change(awake)
         == "n3 was paused while n2 took over; n3 resumed and stepped down: no majority answered for 300 ms"
     )
 

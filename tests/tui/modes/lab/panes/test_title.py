@@ -28,19 +28,21 @@ def test_replay_shows_playback_state() -> None:
     assert "REPLAY t+02:41.0 0.5× │" in told(view, mode="REPLAY", speed=0.5)
     ended = replace(view, closed="the last operator left")
     assert "REPLAY t+02:41.0 paused, lab stopped │" in told(ended, mode="REPLAY", paused=True)
-    assert "REPLAY t+02:41.0 1×, frozen 3 s │" in told(replace(view, frozen=True, stood_us=3_400_000), mode="REPLAY")
+    assert "REPLAY t+02:41.0 1×, frozen 3 s │" in told(
+        replace(view, frozen=True, freeze_duration_us=3_400_000), mode="REPLAY"
+    )
 
 
 def test_pace_and_breakpoint_fit_small_terminal() -> None:
-    view = replace(sample.healthy(), until="role leader", plan=FaultPlan(pace=0.25))
+    view = replace(sample.healthy(), freeze_condition="role leader", plan=FaultPlan(pace=0.25))
     assert {("PACE 1/4", "badge.warn"), ("UNTIL LEADER", "badge.warn")} <= set(title.rows(view, ui_state(), 80, 1)[0])
-    assert ("PACE 1/4", "badge.warn") in title.rows(replace(view, until=""), ui_state(), 80, 1)[0]
+    assert ("PACE 1/4", "badge.warn") in title.rows(replace(view, freeze_condition=""), ui_state(), 80, 1)[0]
 
 
 def test_title_shows_live_frozen_or_stopped() -> None:
     view = sample.healthy()
     assert "LIVE t+" in told(view)
-    assert "FROZEN 2:05 at t+" in told(replace(view, frozen=True, stood_us=125_000_000))
+    assert "FROZEN 2:05 at t+" in told(replace(view, frozen=True, freeze_duration_us=125_000_000))
     assert "STOPPED t+" in told(replace(view, closed="the last operator left"))
 
 

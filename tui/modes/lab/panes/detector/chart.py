@@ -24,7 +24,7 @@ from tui.modes.lab.panes.pulse import phi_text
 from tui.modes.lab.state import CHART_SPANS_S, LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.canvas import Canvas
-from tui.widgets.drawing.spans import duration, fit, width_of, wrapped
+from tui.widgets.drawing.spans import duration, fit, width_of, wrap_to_rows
 
 LABEL_CELLS = 12  # left of the time axis
 VALUE_CELLS = 11  # right of it
@@ -99,7 +99,7 @@ def time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
 
 
 def _notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(wrapped(text, width - 1, "dim", lead=" "), width, height, ascii=ui.ascii)
+    return fit(wrap_to_rows(text, width - 1, "dim", lead=" "), width, height, ascii=ui.ascii)
 
 
 def _lay_out(height: int, footer_rows: int) -> _Layout:

@@ -11,7 +11,7 @@ from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import FOLLOW_US, NodePair, selected_pair
 from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, outage_during
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import duration, fit, listed
+from tui.widgets.drawing.spans import duration, fit, join_names
 from tui.widgets.narration import wrapped_sentence
 
 # The detectors in the order in which they convict with the default settings.
@@ -63,7 +63,7 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
         return f"{cause} No detector on {pair.observer} {'has convicted it yet' if is_ongoing else 'convicted it'}."
     times = ", ".join(f"{detector} {duration(conviction.silence_us)}" for detector, conviction in convicted)
     others = [detector for detector in DETECTOR_ORDER if detector not in silence.convictions]
-    tolerated = f" {'Still tolerated' if is_ongoing else 'Tolerated'} by {listed(others)}." if others else ""
+    tolerated = f" {'Still tolerated' if is_ongoing else 'Tolerated'} by {join_names(others)}." if others else ""
     return f"{cause} Time to convict: {times}.{tolerated}"
 
 

@@ -9,7 +9,7 @@ from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrapped
+from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrap_to_rows
 
 # kind -> (shape, ASCII shape, style)
 FAULT_GLYPHS = {
@@ -106,7 +106,7 @@ def _details(view: ClusterView, number: int, width: int) -> list[Row]:
     entered_as = f", entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
     affected = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
     text = f"{affected}{entered_as}. {_how_it_ends(view, fault)}"
-    return wrapped(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)
+    return wrap_to_rows(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)
 
 
 def _how_it_ends(view: ClusterView, fault: FaultBegan) -> str:

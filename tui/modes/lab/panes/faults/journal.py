@@ -10,7 +10,7 @@ from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip, clock, count, fit, grouped, listed, width_of, wrapped
+from tui.widgets.drawing.spans import clip, clock, count, fit, format_number, join_names, width_of, wrap_to_rows
 
 LINES_PER_ENTRY_MAX = 3
 NAMES_MAX = 6
@@ -83,14 +83,14 @@ def _entry(group: LineGroup, zero_us: int, width: int) -> list[Row]:
     names = _other_reporters(group)
     if len(full_text) + len(names) <= available:  # name the other nodes only if that needs no extra row
         full_text += names
-    text = wrapped(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
+    text = wrap_to_rows(full_text, available, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
     first: Row = (edge, (lead, "dim"), (kind, style), text[0][1])
     blank = " " * (1 + len(lead) + len(kind))
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
 
 
 def _other_reporters(group: LineGroup) -> str:
-    return f" (also {listed(group.nodes[1:], NAMES_MAX)})" if len(group.nodes) > 1 else ""
+    return f" (also {join_names(group.nodes[1:], NAMES_MAX)})" if len(group.nodes) > 1 else ""
 
 
 def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: int) -> Row:
@@ -102,7 +102,7 @@ def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: in
         notices += ((f" · {count(below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
     texts = [count(view.log_total, "event")]
     if view.log_total > len(view.log):
-        kept = f"{texts[0]}, {grouped(len(view.log))} retained"
+        kept = f"{texts[0]}, {format_number(len(view.log))} retained"
         texts += [kept, f"{kept} (recent and key events)"]
     if not ui.filter.split() and entries < len(view.log):
         texts.append(f"{texts[-1]}, similar events grouped")
@@ -114,7 +114,7 @@ def _last_response(view: ClusterView, width: int) -> list[Row]:
     if not view.last_command:
         return []
     style = "good" if view.last_ok else "bad"
-    return wrapped(
+    return wrap_to_rows(
         f"{display_command(view.last_command)} → {view.last_answer or 'done'}",
         width,
         style,

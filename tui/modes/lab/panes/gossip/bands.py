@@ -16,7 +16,7 @@ from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.gossip.columns import SIDE_SEPARATOR, cell_text, columns, heading, merge_spans, nodes_by_column
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
-from tui.widgets.drawing.spans import count, fit, listed, wrapped
+from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
 from tui.widgets.log_cells import TERM_STYLES
 
 LETTERS = "abcdefghijklmnopqrstuvwxyz"
@@ -56,7 +56,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     heading_style = "good" if len(all_bands) == 1 else "warn"
     text = "the same live set" if len(all_bands) == 1 else f"{len(all_bands)} different live sets"
     lines: list[Iterable[Span]] = [
-        *wrapped(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, heading_style, lines_max=2)
+        *wrap_to_rows(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, heading_style, lines_max=2)
     ]
     if height >= 5:
         lines += _letter_rows(view, ui, letter, width)
@@ -90,6 +90,8 @@ def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], 
     verb = "sees" if len(band.members) == 1 else "see"
     predicate = f"{verb} all {len(all_nodes)} alive"
     if missing:
-        predicate = f"{verb} {len(band.live)} of {len(all_nodes)} alive; missing {listed(missing, max_names)}"
-    text = f"{listed(band.members, max_names)} {predicate}"
-    return wrapped(text, width, "" if missing else "dim", lead=f"{letter} ", lead_style=f"term.{index % TERM_STYLES}")
+        predicate = f"{verb} {len(band.live)} of {len(all_nodes)} alive; missing {join_names(missing, max_names)}"
+    text = f"{join_names(band.members, max_names)} {predicate}"
+    return wrap_to_rows(
+        text, width, "" if missing else "dim", lead=f"{letter} ", lead_style=f"term.{index % TERM_STYLES}"
+    )

@@ -14,7 +14,7 @@ from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
-from tui.widgets.drawing.spans import count, fit, listed, whole_paragraphs, window_around, wrapped
+from tui.widgets.drawing.spans import count, fit, fit_paragraphs, join_names, window_around, wrap_to_rows
 
 
 class PeerViews(NamedTuple):
@@ -71,10 +71,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     sentences = [
         _describe_group(view, ui, groups[index], width) for index in window_around(len(groups), focus, free_rows)
     ]
-    lines += whole_paragraphs(sentences, free_rows, "  … more: press z to zoom")
+    lines += fit_paragraphs(sentences, free_rows, "  … more: press z to zoom")
     if unsuspected:
         lead = "  seen alive by all: " if width >= 48 else "  not suspected: "
-        lines.append(((lead, "good"), (listed(unsuspected, max(3, (width - 24) // 5)), "")))
+        lines.append(((lead, "good"), (join_names(unsuspected, max(3, (width - 24) // 5)), "")))
     return fit(lines, width, height, ascii=ui.ascii)
 
 
@@ -90,22 +90,24 @@ def _group_by_status(view: ClusterView, all_views: list[PeerViews]) -> list[list
 def _describe_group(view: ClusterView, ui: UiState, group: list[PeerViews], width: int) -> list[Row]:
     subjects = [views.subject for views in group]
     first = group[0]
-    names = listed(subjects, max(3, width // 16))
+    names = join_names(subjects, max(3, width // 16))
     parts: list[str] = []
     if first.suspect:
         is_unanimous = not first.alive and not first.unknown and len(first.suspect) > 2
-        observed_by = listed(first.suspect, max(3, width // 16))
+        observed_by = join_names(first.suspect, max(3, width // 16))
         if is_unanimous:
             observed_by = f"all {len(first.suspect)} reporting nodes"
         parts.append(f"suspected by {observed_by}")
     if first.unknown:
-        parts.append(f"unknown to {listed(first.unknown, max(3, width // 16))}")
+        parts.append(f"unknown to {join_names(first.unknown, max(3, width // 16))}")
     if first.alive:
-        parts.append(f"seen alive by {listed(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}")
+        parts.append(
+            f"seen alive by {join_names(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}"
+        )
     state = states_of(view)[first.subject] if len(group) == 1 else ""
     lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{shape(state, ui.ascii)} " if state else "  ")
     text = f"{names} ({_actual_state(view, first.subject)}): {', '.join(parts)}"
-    return wrapped(text, width, _style(view, first), lead=lead, lead_style=state or "title")
+    return wrap_to_rows(text, width, _style(view, first), lead=lead, lead_style=state or "title")
 
 
 def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[Row]:
@@ -113,13 +115,13 @@ def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[
     disputed = sum(each.disputed for each in all_views)
     nodes = count(len(observers(view)), "running node")
     if live_sets <= 1 and any(each.unknown for each in all_views):
-        return wrapped(
+        return wrap_to_rows(
             f"No suspicions, but the {nodes} have not all discovered each other yet", width, "dim", lines_max=2
         )
     if live_sets <= 1:
-        return wrapped(f"Converged: one membership view across {nodes}", width, "good", lines_max=2)
+        return wrap_to_rows(f"Converged: one membership view across {nodes}", width, "good", lines_max=2)
     dispute_note = f", {count(disputed, 'node')} disputed" if disputed else ""
-    return wrapped(f"{live_sets} membership views across {nodes}{dispute_note}", width, "warn", lines_max=2)
+    return wrap_to_rows(f"{live_sets} membership views across {nodes}{dispute_note}", width, "warn", lines_max=2)
 
 
 def _actual_state(view: ClusterView, name: NodeId) -> str:

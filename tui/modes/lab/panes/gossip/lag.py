@@ -27,7 +27,7 @@ from tui.modes.lab.panes.gossip.columns import (
 )
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import count, duration, fit, packed, wrapped
+from tui.widgets.drawing.spans import count, duration, fit, pack_into_lines, wrap_to_rows
 
 # Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN_HEARTBEATS = 5
@@ -200,7 +200,7 @@ def _footer(
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
         text, style = _describe_largest_lag(view, table, width)
-        rows += wrapped(text, width, style, lines_max=max(1, min(2, remaining_rows - 1)))
+        rows += wrap_to_rows(text, width, style, lines_max=max(1, min(2, remaining_rows - 1)))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
         rows += [((line, "dim"),) for line in _legend(layout, width)[:remaining_rows]]
@@ -257,4 +257,4 @@ def _legend(layout: Columns, width: int) -> list[str]:
     if layout.cells <= 2:
         entries.insert(2, "+ 10 or more")
     axes = "rows: observers, columns: peers"
-    return packed([axes, *entries] if len("  ".join([axes, *entries])) <= width else entries, width)
+    return pack_into_lines([axes, *entries] if len("  ".join([axes, *entries])) <= width else entries, width)

@@ -8,7 +8,7 @@ from tui.modes.lab.panes.gossip.beliefs import live_set_count
 from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS, largest_lag
 from tui.modes.lab.panes.gossip.wave import Wave, build_wave
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import bar, count, duration, fit, listed, wrapped
+from tui.widgets.drawing.spans import bar, count, duration, fit, join_names, wrap_to_rows
 
 LABEL_CELLS = 12
 BAR_CELLS_MIN = 5
@@ -59,7 +59,11 @@ def _rumour_rows(view: ClusterView, ui: UiState, wave: Wave, width: int, height:
     if not missing:
         reached += f" in {duration(max(report.at_us for report in rumor.learned) - rumor.began_us)}"
     lines = [_labelled_row("rumor", (f"from {rumor.origin}: ", ""), (reached, "warn" if missing else "good"))]
-    footer = wrapped(listed(missing), width, "warn", lead=" waiting".ljust(LABEL_CELLS), lines_max=1) if missing else []
+    footer = (
+        wrap_to_rows(join_names(missing), width, "warn", lead=" waiting".ljust(LABEL_CELLS), lines_max=1)
+        if missing
+        else []
+    )
     numbers = sorted({number for number, _ in wave.learned.values()})
     free_rows = height - len(lines) - len(footer)
     cells = max(BAR_CELLS_MIN, min(BAR_CELLS_MAX, width - ROUND_TEXT_CELLS))

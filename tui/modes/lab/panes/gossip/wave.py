@@ -24,7 +24,7 @@ from tui.modes.lab.panes.gossip.columns import (
 from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import bar, count, duration, fit, listed, wrapped
+from tui.widgets.drawing.spans import bar, count, duration, fit, join_names, wrap_to_rows
 
 ROUND_LABEL_CELLS = 7  # width of the round column, in cells
 # state of a cell -> (shape, ASCII shape, style)
@@ -92,7 +92,7 @@ def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
             f"Every {duration(view.lab.gossip_interval_us)} each node gossips with {count(fanout, 'peer')}, "
             f"so a rumor should reach all {nodes} nodes in about {count(rounds, 'round')}."
         )
-        lines += wrapped(text, width, "dim")
+        lines += wrap_to_rows(text, width, "dim")
     return lines
 
 
@@ -256,7 +256,7 @@ def _describe_unreached(view: ClusterView, wave: Wave, missing: list[NodeId]) ->
         else:
             reason = "still spreading"
         groups.setdefault(reason, []).append(name)
-    return "; ".join(f"{listed(names, 5)} ({reason})" for reason, names in groups.items())
+    return "; ".join(f"{join_names(names, 5)} ({reason})" for reason, names in groups.items())
 
 
 def _legend(ui: UiState) -> list[Span]:

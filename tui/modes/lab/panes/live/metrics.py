@@ -19,7 +19,7 @@ from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.panes.pulse import phi_text
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
-from tui.widgets.drawing.spans import clip, count, duration, fit, packed, wrapped
+from tui.widgets.drawing.spans import clip, count, duration, fit, pack_into_lines, wrap_to_rows
 
 LABEL_CELLS = 9
 VALUE_CELLS = 7
@@ -89,7 +89,7 @@ def _leader_line(view: ClusterView, ui: UiState, series: Sequence[Sample], cells
     """Draw a line that is solid while the cluster has a leader and broken while it has none."""
     leader_glyph, gap_glyph = ("=", " ") if ui.ascii else ("━", "╍")
     text = "".join(leader_glyph if sample.has_leader else gap_glyph for sample in series)
-    leader_term = next((r for r in reversed(view.reigns) if not r.ended_us), None)
+    leader_term = next((r for r in reversed(view.leader_terms) if not r.ended_us), None)
     value = f"{leader_term.node}/{leader_term.term}" if leader_term is not None else "none"
     spans: list[Span] = [(f" {'leader':<{LABEL_CELLS}}", "dim"), (" " * (cells - len(text)), "")]
     run = ""
@@ -138,7 +138,7 @@ def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> li
     """Return violated and inconclusive checks with their evidence, then a summary of the passing ones."""
     marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
     failing = [
-        check for state in marks for check in _client_visible_first(view.lights.values()) if check.state == state
+        check for state in marks for check in _client_visible_first(view.checks.values()) if check.state == state
     ]
     if not failing:
         return _passing_checks(view, ui, width, max(1, max_rows)) or [((" not checked yet", "dim"),)]
@@ -153,7 +153,7 @@ def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> li
         rows_max = 2 if spare > 0 or not index else 1
         if rows_max == 1 and len(detail) > width - 4:
             detail = status  # truncated evidence is not useful
-        rows = wrapped(detail, width - 1, style, f" {mark} ", style, lines_max=rows_max)
+        rows = wrap_to_rows(detail, width - 1, style, f" {mark} ", style, lines_max=rows_max)
         spare -= len(rows) - 1
         lines += rows
     return [*lines, *_passing_checks(view, ui, width, max_rows - len(lines))]
@@ -169,7 +169,7 @@ def _client_visible_first(checks: Iterable[LightChanged]) -> list[LightChanged]:
 
 def _passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     """Return the number of passing checks, with a breakdown if it fits in `max_rows` rows."""
-    passing = {check.light for check in view.lights.values() if check.state == "ok"}
+    passing = {check.light for check in view.checks.values() if check.state == "ok"}
     if not passing or max_rows < 1:
         return []
     invariants = len(passing - {*_CLIENT_VISIBLE_CHECKS})
@@ -178,8 +178,8 @@ def _passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -
     if "acked" in passing:
         parts.append(f"{view.acked.acked} writes kept" if view.acked is not None else "no lost writes")
     mark = "ok" if ui.ascii else "✓"
-    total = f"{len(passing)}/{len(view.lights)} checks pass"
-    lines = packed([f"{total}:", *(f"{part}," for part in parts[:-1]), parts[-1]], width - len(mark) - 2, " ")
+    total = f"{len(passing)}/{len(view.checks)} checks pass"
+    lines = pack_into_lines([f"{total}:", *(f"{part}," for part in parts[:-1]), parts[-1]], width - len(mark) - 2, " ")
     if len(lines) > max_rows:
         lines = [total]
     return [

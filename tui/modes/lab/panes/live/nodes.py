@@ -188,7 +188,7 @@ def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], sid
         (f" {line} ", "line"),
         (letter, f"{side_style(side)}+bold"),
         (count, "dim"),
-        (quorum.word, QUORUM_STYLES[quorum.word]),
+        (quorum.status, QUORUM_STYLES[quorum.status]),
     ]
     used = sum(len(text) for text, _ in head)
     return clip([*head, (" " + line * max(0, width - used - 2), "line")], width)

@@ -318,7 +318,7 @@ def _describe_verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
             (f" {verdict.observer} suspected {verdict.subject} {ago}", "dim"),
             (": false" if accuracy == "false" else "", "dim"),
         ]
-    latency = f" ({duration(verdict.late_us)})" if verdict.truth == "true" and verdict.late_us else ""
+    latency = f" ({duration(verdict.detection_us)})" if verdict.truth == "true" and verdict.detection_us else ""
     style = "bad" if verdict.truth == "false" else "good"
     return [
         (f" {verdict.observer} suspects {verdict.subject}: ", ""),

@@ -13,9 +13,9 @@ from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.pulse import QUORUM_STYLES, side_style
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
-from tui.widgets.drawing.canvas import Canvas, Place
+from tui.widgets.drawing.canvas import Canvas, Point
 from tui.widgets.drawing.node_glyphs import shape, states_of
-from tui.widgets.drawing.spans import fit, packed
+from tui.widgets.drawing.spans import fit, pack_into_lines
 
 LINKED_NODES_MAX = 16  # with more nodes, the link lines would hide them
 ONE_WAY_MAX = 3
@@ -45,8 +45,8 @@ def _left_edge(number: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> 
     return round(width * sum(weights[:number]) / sum(weights))
 
 
-def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) -> dict[NodeId, Place]:
-    positions: dict[NodeId, Place] = {}
+def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) -> dict[NodeId, Point]:
+    positions: dict[NodeId, Point] = {}
     for number, side in enumerate(sides):
         left = _left_edge(number, sides, canvas.width) + (1 if number else 0)
         right = _left_edge(number + 1, sides, canvas.width)
@@ -59,13 +59,13 @@ def _place_nodes(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canva
     return positions
 
 
-def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
+def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Point]:
     """Place the nodes clockwise on a ring, starting at the top."""
     middle_x = left + (width - 1) / 2
     middle_y = (height - 1) / 2
     radius_x = max(0.0, width / 2 - MARGIN_CELLS)
     radius_y = max(0.0, height / 2 - 1)
-    positions: dict[NodeId, Place] = {}
+    positions: dict[NodeId, Point] = {}
     for number, node in enumerate(side):
         angle = 2 * math.pi * number / len(side) - math.pi / 2
         if len(side) == 1:
@@ -74,7 +74,7 @@ def _place_on_ring(side: tuple[NodeId, ...], left: int, width: int, height: int)
     return positions
 
 
-def _place_on_grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
+def _place_on_grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Point]:
     """Place the nodes row by row."""
     cell = 5
     column_count = max(1, min(len(side), (width - 2) // cell))
@@ -88,7 +88,7 @@ def _place_on_grid(side: tuple[NodeId, ...], left: int, width: int, height: int)
 
 
 def _draw_links(
-    view: ClusterView, ui: UiState, canvas: Canvas, positions: dict[NodeId, Place], states: dict[NodeId, str]
+    view: ClusterView, ui: UiState, canvas: Canvas, positions: dict[NodeId, Point], states: dict[NodeId, str]
 ) -> None:
     """Draw a line from each leader to the running nodes it reaches: dots if healthy, tildes if degraded."""
     if len(view.nodes) > LINKED_NODES_MAX:
@@ -119,7 +119,7 @@ def _draw_partition(ui: UiState, canvas: Canvas, x: int) -> None:
 
 
 def _draw_node(
-    view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, position: Place, *, numbers_only: bool
+    view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, position: Point, *, numbers_only: bool
 ) -> None:
     """Draw a node's glyph at `position`, followed by its name."""
     lab_state = ui.of(LabState)
@@ -140,13 +140,13 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
     free = 0  # the first unused column
     shown = [quorum for quorum, side in zip(quorum_statuses(view), view.sides or sides, strict=True) if side]
     for number, quorum in enumerate(shown):
-        status = quorum.word
-        style = QUORUM_STYLES[quorum.word]
+        status = quorum.status
+        style = QUORUM_STYLES[quorum.status]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""
         head = f"{letter}{quorum.count}/{len(voters_of(view))} "
-        why = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.why
+        why = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.reason
         if (
             len(shown) > 2 and len(head) + len(status) > right - left
         ):  # the summary row and the node table name the status
@@ -171,7 +171,7 @@ def _notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     if dropped:
         labels = [f"{side_letter(a)}{arrow}{side_letter(b)} {count}" for (a, b), count in sorted(dropped.items())[:4]]
         label = " dropped  "
-        notes.append(((label, "dim"), (packed(labels, width - len(label))[0], "warn")))
+        notes.append(((label, "dim"), (pack_into_lines(labels, width - len(label))[0], "warn")))
     blocked = blocked_links(view)
     one_way = [(a, b) for a, b in blocked if (b, a) not in blocked]
     if one_way:

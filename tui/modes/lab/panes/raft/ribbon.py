@@ -47,14 +47,14 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         lines.append(_summary(view, gaps))
     available = height - len(lines)
     if height >= 3 and available > 0:
-        lines += [_term_row(view, leader_term, gaps) for leader_term in reversed(view.reigns[-available:])]
+        lines += [_term_row(view, leader_term, gaps) for leader_term in reversed(view.leader_terms[-available:])]
     return fit(lines, width, height, ascii=ui.ascii)
 
 
 def find_gaps(view: ClusterView) -> list[Gap]:
     """Return the periods without a leader since the lab started, or since the oldest retained term."""
     zero_us = view.lab.at_us if view.lab is not None else 0
-    leader_terms = view.reigns
+    leader_terms = view.leader_terms
     if not leader_terms:
         return [Gap(zero_us, 0, 0)]
     # The history is bounded, so the gap before the oldest term is known only if no term was dropped.
@@ -74,7 +74,11 @@ def _window_us(view: ClusterView) -> Micros:
     """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     uptime_us = view.now_us - zero_us
-    since = view.now_us - view.reigns[-min(TERMS_SHOWN, len(view.reigns))].began_us if view.reigns else uptime_us
+    since = (
+        view.now_us - view.leader_terms[-min(TERMS_SHOWN, len(view.leader_terms))].began_us
+        if view.leader_terms
+        else uptime_us
+    )
     wanted = min(WINDOW_MAX_US, max(WINDOW_MIN_US, since + 2 * SECOND_US))
     stepped = -(-wanted // (10 * SECOND_US)) * 10 * SECOND_US
     return max(SECOND_US, min(stepped, uptime_us))
@@ -94,7 +98,7 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     def column(at_us: Micros) -> int:
         return min(cells, max(0, (at_us - first) * cells // span))
 
-    for leader_term in view.reigns:
+    for leader_term in view.leader_terms:
         end = leader_term.ended_us or view.now_us
         if end > first:
             _paint_term(
@@ -109,7 +113,7 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
         end = gap.ended_us or view.now_us
         if end > first:
             _paint_gap(gap, end, cell_spans, column(gap.began_us), column(end), ascii=ascii)
-    for leader_term in view.reigns:  # draw labels last, so that a gap cannot overwrite their first character
+    for leader_term in view.leader_terms:  # draw labels last, so that a gap cannot overwrite their first character
         end = leader_term.ended_us or view.now_us
         if end > first:
             _paint_label(
@@ -182,8 +186,8 @@ def _axis(view: ClusterView, width: int) -> list[Span]:
 def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
     """Summarize the number of leader terms and the time without a leader."""
     gap_lengths = [(gap.ended_us or view.now_us) - gap.began_us for gap in gaps]
-    leaders = count(len(view.reigns), "leader term")
-    if not view.reigns:
+    leaders = count(len(view.leader_terms), "leader term")
+    if not view.leader_terms:
         return [(f"No leader yet, {duration(sum(gap_lengths))} after start", "warn")]
     if not gap_lengths:
         return [(f"{leaders}, no leaderless periods", "good")]

@@ -26,11 +26,11 @@ def test_passing_checks_use_whole_words(width: int) -> None:
 @pytest.mark.parametrize("width", [31, 38, 78])
 def test_check_count_agrees_with_the_pulse_line(width: int, height: int) -> None:
     view = _judged()
-    total = f"{len(view.lights)}/{len(view.lights)} checks"
+    total = f"{len(view.checks)}/{len(view.checks)} checks"
     assert total in joined_text(pulse.rows(view, UiState(), 120, 1))
     _, found, breakdown = joined_text(metrics.rows(view, UiState(), width, height)).partition(total)
     assert found
-    assert breakdown in (" pass", f" pass: {len(view.lights) - 2} invariants, linearizable, 1541 writes kept")
+    assert breakdown in (" pass", f" pass: {len(view.checks) - 2} invariants, linearizable, 1541 writes kept")
 
 
 def test_passing_count_excludes_violated_checks() -> None:
