@@ -69,10 +69,10 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ViolationEvidence(Protocol):
-    """An invariant violation and its evidence. `light` is the name of the check."""
+    """An invariant violation and its evidence."""
 
     @property
-    def light(self) -> str: ...
+    def check_name(self) -> str: ...
     @property
     def evidence(self) -> str: ...
     @property
@@ -277,9 +277,9 @@ class ReadOnlyDebugger(Generic[R]):
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
         if violations := list_violations(self.run.trace):
             step, violation = next((entry for entry in violations if entry[0] > self.step), violations[-1])
-            return self._go_to_step(step, violation_text(violation.light, violation.evidence))
+            return self._go_to_step(step, violation_text(violation.check_name, violation.evidence))
         return self._go_to_step(
-            self.run.violation_step, violation_text(self.run.violation.light, self.run.violation.evidence)
+            self.run.violation_step, violation_text(self.run.violation.check_name, self.run.violation.evidence)
         )
 
     def _to_message(self, number: int) -> Answer:
@@ -308,7 +308,7 @@ class ReadOnlyDebugger(Generic[R]):
     def _verdict(self) -> str:
         """Return a suffix that describes the run's violation, or "" if there is none."""
         violation = self.run.violation
-        return "" if violation is None else f"; {violation_text(violation.light, violation.evidence)}"
+        return "" if violation is None else f"; {violation_text(violation.check_name, violation.evidence)}"
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""
@@ -368,7 +368,9 @@ class ReadOnlyDebugger(Generic[R]):
         violation = dict(list_violations(trace)).get(self.step)
         witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in first.observations]
         witnesses = witnesses or [Witnessed(self.step, "", line) for line in first.witness]
-        violation = violation or LightChanged(self.run.at_us(self.step), first.light, "violated", first.evidence, 1)
+        violation = violation or LightChanged(
+            self.run.at_us(self.step), first.check_name, "violated", first.evidence, 1
+        )
         return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes, witnesses)
 
     def _step_of(self, cited: CitedObservation) -> int:

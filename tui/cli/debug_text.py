@@ -100,7 +100,7 @@ def run_and_report(
         violations = (
             []
             if violation is None
-            else [{"monitor": violation.light, "evidence": violation.evidence, "at_step": run.violation_step}]
+            else [{"monitor": violation.check_name, "evidence": violation.evidence, "at_step": run.violation_step}]
         )
         print(
             json.dumps(

@@ -26,9 +26,9 @@ STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
 
 
 class RecordedViolation(msgspec.Struct, frozen=True):
-    """The first violation that one of the lab's checkers reported. `light` is the name of the check."""
+    """The first violation that one of the lab's checkers reported."""
 
-    light: str
+    check_name: str
     evidence: str
     at_us: Micros
     witness: tuple[str, ...] = ()

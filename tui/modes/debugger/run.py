@@ -179,5 +179,5 @@ def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), diagram: Diagra
         parent=run.parent,
         fork_step=run.fork_step,
         fork_command=run.branch_command,
-        violation="" if violation is None else violation_text(violation.light, violation.evidence),
+        violation="" if violation is None else violation_text(violation.check_name, violation.evidence),
     )
