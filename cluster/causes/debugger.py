@@ -277,7 +277,7 @@ class ReadOnlyDebugger(Generic[R]):
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
         if violations := list_violations(self.run.trace):
             step, violation = next((entry for entry in violations if entry[0] > self.step), violations[-1])
-            return self._go_to_step(step, violation_text(violation.check_name, violation.evidence))
+            return self._go_to_step(step, violation_text(violation.light, violation.evidence))
         return self._go_to_step(
             self.run.violation_step, violation_text(self.run.violation.check_name, self.run.violation.evidence)
         )

@@ -53,7 +53,7 @@ def apply_updates(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_vi
                     unsent_bytes=update.unsent_bytes,
                     frozen_ns=update.frozen_ns,
                 )
-            case CommandResponse(request=request, ok=ok, command=text):
+            case CommandResponse(request=request, ok=ok, text=text):
                 run = replace(run, last_response=run_view.CommandResult(request, ok, text))
             case RunFinished(outcome=outcome):
                 run = replace(run, outcome=outcome)

@@ -400,7 +400,7 @@ class IncidentRuns:
         """Report responses to commands, and refresh the incident's catalog entry when a run finishes."""
         for update in batch:
             match update:
-                case CommandResponse(request=request, ok=ok, command=text) if (
+                case CommandResponse(request=request, ok=ok, text=text) if (
                     side,
                     request,
                 ) in self._unanswered_commands:
