@@ -293,7 +293,7 @@ class ReadOnlyDebugger(Generic[R]):
 
     def _move(self, command: debug_commands.Move) -> Answer:
         if self.step + command.steps < 0:
-            raise NotReached(f"cannot go back {-command.steps} from step {self.step}: the run starts at step 0")
+            raise NotReached(f"cannot run 'back {-command.steps}' at step {self.step}: the run starts at step 0")
         return self._to_step(self.step + command.steps)
 
     def _continue(self, command: debug_commands.Continue) -> Answer:
@@ -384,8 +384,8 @@ class ReadOnlyDebugger(Generic[R]):
             step = self.step or self.run.steps_available
             gaps = gap_claims(self.run.trace, self.run.nodes, 0, step)
             if gaps:
-                no_match = f"the trace has no '{command.pattern.text}' up to step {step}"
-                return f"{no_match}, but it is incomplete; {render(gaps[0])}"
+                no_match = f"no match for '{command.pattern.text}' up to step {step}"
+                return f"{no_match}, but the trace is incomplete; {render(gaps[0])}"
             return f"no match for '{command.pattern.text}' up to step {step}{self._later_hint(command.pattern)}"
         return f"step {self.step if command.step is None else command.step}: {NO_TURN_TEXT}"
 

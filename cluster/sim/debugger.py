@@ -120,7 +120,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         numbers = [turn.trigger for turn in self.run.trace.turns_at(self.step + 1) if turn.sender]
         if not numbers:
             has_delivery = any(turn.sender for turn in self.run.trace.turns_at(self.step))
-            hint = f"; for the message of step {self.step}, use 'back' first" if has_delivery else ""
+            hint = f"; to select the message of step {self.step}, run 'back' first" if has_delivery else ""
             raise UsageError(
                 f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}"
             )

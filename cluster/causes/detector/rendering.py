@@ -45,7 +45,7 @@ def _phi_reading(claim: claims.PhiReading) -> str:
         return f"{text}; the startup grace period lasts another {duration_text(claim.grace_us)}"
     if claim.suspended_us:
         return (
-            f"{text}; after its own pause, {claim.node} suspects nobody for another {duration_text(claim.suspended_us)}"
+            f"{text}; {claim.node} was paused, so it suspends detection for another {duration_text(claim.suspended_us)}"
         )
     return text
 
@@ -63,7 +63,7 @@ def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
 @render.register
 def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
     source = source_text(claim.sender, claim.message)
-    return f"{claim.node} counts a heartbeat of {claim.subject} {source}, although the heartbeat did not advance"
+    return f"{claim.node} counts a heartbeat of {claim.subject} {source}, although its counter did not increase"
 
 
 @render.register

@@ -64,14 +64,16 @@ def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
     subject = f"{claim.subject} is {'running' if claim.process == 'up' else claim.process}"
     generation, heartbeat = claim.newest
     if claim.known == claim.newest:
-        return f"{subject} and has produced no heartbeat after {heartbeat}"
+        return f"{subject} and its latest heartbeat is still number {heartbeat}"
     newest = f"heartbeat {heartbeat}"
     known = "none" if claim.known is None else str(claim.known[1])
     if claim.known is not None and claim.known[0] != generation:
         newest += f" of generation {generation}"
         known += f" of generation {claim.known[0]}"
     holders = (
-        f"newer ones have reached {nodes_text(claim.holders)}" if claim.holders else "no other node has a newer one"
+        f"newer heartbeats have reached {nodes_text(claim.holders)}"
+        if claim.holders
+        else "no other node has a newer one"
     )
     return f"{subject} and is at {newest}, but {claim.node} has {known}; {holders}"
 

@@ -35,7 +35,7 @@ _SOURCES: Final = {
     EntrySource.DISK: "recovers {entry} from disk",
 }
 _OBSTACLES: Final = {
-    Obstacle.OLDER_TERM: "The entry is from an earlier term, so it commits only with an entry of the leader's own term",
+    Obstacle.OLDER_TERM: "The entry is from an earlier term, so it commits only when a current-term entry does",
     Obstacle.ACKS_PENDING: "{node} has not received enough acknowledgements yet",
     Obstacle.NOT_LEADER: "{node} is not the leader, and its commit index is still {commit}",
 }

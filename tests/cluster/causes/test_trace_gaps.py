@@ -97,7 +97,7 @@ def test_unknown_voters_are_not_guessed(mid_run):
 def test_election_before_tracing_began_is_not_explained(mid_run):
     gap, status, *_ = mid_run.ask("why role leader")
     assert (gap.node, gap.cause, status.role) == (mid_run.leader, GapCause.BEFORE_TRACE, "leader")
-    with pytest.raises(NotReached, match="it is incomplete"):
+    with pytest.raises(NotReached, match="the trace is incomplete"):
         mid_run.ask("why vote")
 
 

@@ -40,8 +40,7 @@ if TYPE_CHECKING:
 
 DIAGRAM, MESSAGE, WHY = 1, 2, 3  # pane numbers
 INCOMPLETE_TRACE = (
-    "Events from before tracing began cannot be explained. "
-    "Ask again after the next one, or start the lab with --messages."
+    "Events from before tracing began cannot be explained. Wait for a new event, or start the lab with --messages."
 )
 COMMAND_TASK = "run a debugger command"  # name of the background task
 
@@ -338,7 +337,7 @@ class DebuggerController(Controller):
         if shown_nodes.partitions(self._view.branch):
             self._store.dispatch(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
         else:
-            self.show_notice("this run has no partition to sort the nodes by")
+            self.show_notice("cannot sort by partition side: this run has no partition")
 
     def _show_voters(self) -> None:
         view = self._view
@@ -362,7 +361,7 @@ class DebuggerController(Controller):
             return
         older = related.cause(self._view, self._store.ui)
         if older is None:
-            self.show_notice("no earlier cause: triggered by a timer, a client, a fault or the start of the run")
+            self.show_notice("no earlier cause: this event came from a timer, client, fault or startup")
         else:
             self.go(older.step, older.message)
 

@@ -33,7 +33,7 @@ ACTIONS = (
         key_label="4",
         group="screens",
         label="Timeline",
-        description="The messages between nodes, with their causes. Starts message tracing; :messages off stops it.",
+        description="Show the messages between nodes and their causes. Starts tracing; :messages off stops it.",
         keywords="debugger, sequence diagram",
         order=4,
     ),
@@ -197,7 +197,7 @@ ACTIONS = (
         key_label="u",
         group="debugger",
         label="Undo",
-        description="Return to the start of this branch. In a live cluster: undo the last fault.",
+        description="Return to the parent branch. In a live cluster, undo the last fault.",
     ),
     Action(
         name="go-on",

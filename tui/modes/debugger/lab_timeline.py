@@ -50,7 +50,7 @@ def _reject_export(name: str, data: bytes) -> None:
 class _TraceReader(ReadOnlyDebugger[RecordedRun]):
     def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
         if isinstance(command, debug_commands.Break | debug_commands.Drop):
-            return "breakpoints and dropped messages need faultline debug --live; here, f freezes and resumes the lab"
+            return "to set breakpoints or drop messages, use 'faultline debug --live'; to freeze this lab, press f"
         return "this command needs a simulated run: faultline debug SEED"
 
 

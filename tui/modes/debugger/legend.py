@@ -10,7 +10,7 @@ LEGENDS: dict[str, Legend] = {
         "Messages": [
             Symbol("▸", "marked", "selected row"),
             Symbol("↑ ↓", "accent", "causes, effects of the selected row"),
-            Symbol("─▶", "text", "message, in the row of its delivery"),
+            Symbol("─▶", "text", "message (drawn when delivered)"),
             Symbol("┄✗", "bad", "lost message"),
             Symbol("┄‖", "warn", "message held at a breakpoint"),
             Symbol("· 9 ·", "dim", "routine messages, collapsed"),

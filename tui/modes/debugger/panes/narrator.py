@@ -144,7 +144,7 @@ def _explain_note(row: DiagramRow) -> str:
     turn = row.turns[0]
     role = turn.change("role")
     if turn.input_kind == WAKE:
-        return f"{describe_input(PROTOCOLS, turn)}. The node must account for the pause before trusting its timers."
+        return f"{describe_input(PROTOCOLS, turn)}. Its timers may have expired during the pause."
     text = f"{turn.node}: {labels.state_change_labels(turn)[0]}."
     if role is None and any(verdict.convicted for verdict in reports_of(turn, VerdictChanged)):
         suspicion = labels.gossip_event_labels(turn)[0]
@@ -270,7 +270,7 @@ def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
         case AppendEntriesResponse():
             text = (
                 f"{senders} respond{'s' * (not several)} to {receivers}'s heartbeat. "
-                "A leader needs a majority of responses to keep leading"
+                "A leader steps down unless a majority responds"
             )
         case TimeoutNow():
             text = f"{senders} transfers leadership to {receivers}, which need not wait for its election timeout"
