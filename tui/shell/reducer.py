@@ -193,7 +193,7 @@ _RULES: dict[type, Callable[[UiState, Any], UiState]] = {
     PromptOpened: lambda ui, action: replace(ui, prompt=action.prompt),
     PromptKeyTyped: _edit_prompt,
     CommandEntered: _remember_command,
-    FilterChanged: lambda ui, action: replace(ui, filter=action.command),
+    FilterChanged: lambda ui, action: replace(ui, filter=action.text),
     PromptClosed: lambda ui, action: replace(ui, prompt=None),
     EscapePressed: _close_topmost,
 }

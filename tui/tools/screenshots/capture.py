@@ -83,7 +83,7 @@ async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
     `pilot.pause()` alone returns when the process uses little CPU time, which also happens on a busy machine.
     """
     idle = 0
-    while idle < _IDLE_TURNS:
+    while idle < _IDLE_TURNS and app.return_code is None:  # a crashed app never finishes its work
         await pilot.pause()
         idle = 0 if _has_work(app) else idle + 1
 
