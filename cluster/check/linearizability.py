@@ -247,7 +247,8 @@ class KeyHistory:
             return None
         description = _operation_text(op)
         evidence = f"{self.key}: no linearizable order exists for {description} at {op.node or '?'}"
-        earlier = [f"({self.omitted} earlier operations on {self.key})"] if self.omitted else []
+        noun = "operation" if self.omitted == 1 else "operations"
+        earlier = [f"({self.omitted} earlier {noun} on {self.key})"] if self.omitted else []
         witness = (*earlier, *(_witness_line(entry, entry is op) for entry in self.recent_operations))
         self.state = VIOLATED
         self.reason = evidence
@@ -294,7 +295,8 @@ class LiveChecker:
             return next(iter(self.unknown.values()))
         if self._unchecked_operations:
             return (
-                f"{self._unchecked_operations} operations were not checked: the limit is {self._bounds.keys_max} keys"
+                f"the checker tracks at most {self._bounds.keys_max} keys "
+                f"(unchecked operations: {self._unchecked_operations})"
             )
         return ""
 

@@ -84,10 +84,7 @@ def _consequence_of_remove(targets: tuple[NodeId, ...], roster: Roster) -> str |
     needed = len(staying) // 2 + 1
     if not staying or len(running) >= needed:
         return None  # the leader rejects the removal of all voters
-    return (
-        f"{len(running)} of the {len(staying)} remaining voters are running and {needed} are needed: "
-        "quorum will be lost."
-    )
+    return f"Quorum will be lost (remaining voters: {len(staying)}, running: {len(running)}, needed: {needed})."
 
 
 def _largest_connected_group(roster: Roster) -> int:

@@ -105,7 +105,8 @@ def _shorten(problem: str) -> str:
 def reject_bad_lines(errors: list[str]) -> None:
     """Raise `UsageError` with the first of these errors, one per line, if there are any."""
     if errors:
-        more = [f"… and {len(errors) - _BAD_LINES_SHOWN} more invalid lines"] if len(errors) > _BAD_LINES_SHOWN else []
+        hidden = len(errors) - _BAD_LINES_SHOWN
+        more = [f"… and {hidden} more invalid {'line' if hidden == 1 else 'lines'}"] if hidden > 0 else []
         raise UsageError("\n".join(errors[:_BAD_LINES_SHOWN] + more))
 
 

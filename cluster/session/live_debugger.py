@@ -293,8 +293,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         delivery = self.run.find_message(number)
         if number not in self.held or delivery is None:
             raise UsageError(
-                "a live cluster can drop only a message that is about to be read; "
-                "stop at one first, as in 'to VoteResponse'"
+                "in a live cluster, a message can be dropped only just before a node reads it; "
+                "stop at the message first, as in 'to VoteResponse'"
             )
         self._drop_at.add(delivery.sent.receiver)
         return self._answer_with(f"m{number} will be dropped when the cluster resumes")

@@ -60,7 +60,7 @@ class Tuner:
         running = Tuning.from_policy(self._running)
         start = Tuning.from_policy(self._members.policy)
         pending = ", ".join(f"{field} {start.text(field)}" for field in running.changed_fields(start))
-        return running.describe() + (f"; nodes started after `set` use {pending}" if pending else "")
+        return running.describe() + (f"; nodes that start or restart will use {pending}" if pending else "")
 
     def tune(self, changes: tuple[TuningChange, ...], by: str) -> str:
         """Apply changes to all nodes and describe the result. Raise `UsageError`, and change nothing, if invalid."""

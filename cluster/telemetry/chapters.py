@@ -388,7 +388,7 @@ _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.FreezeChanged: _freeze_text,
     e.LightChanged: _check_text,
     e.CommandDone: _missed_expectation_text,
-    e.TelemetryLost: lambda before, view, event: f"{event.count} safety events from {event.node} are lost",
+    e.TelemetryLost: lambda before, view, event: f"checkers miss events from {event.node} ({event.count} lost)",
     e.LabClosed: lambda before, view, event: f"the lab ends: {event.why}" if event.why else "the lab ends",
 }
 

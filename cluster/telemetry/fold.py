@@ -110,7 +110,9 @@ def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     nodes = {node: NodeView(node=node) for node in event.nodes}
     tunings = () if event.tuning is None else (TuningPeriod(event.at_us, event.tuning, "start"),)
     view = ClusterView(lab=event, now_us=event.at_us, nodes=nodes, sides=(event.nodes,), tunings=tunings)
-    detail = f"{len(event.nodes)} nodes, {len(event.voters)} voters, quorum {event.quorum}, profile {event.profile}"
+    node_count = "1 node" if len(event.nodes) == 1 else f"{len(event.nodes)} nodes"
+    voter_count = "1 voter" if len(event.voters) == 1 else f"{len(event.voters)} voters"
+    detail = f"{node_count}, {voter_count}, quorum {event.quorum}, profile {event.profile}"
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
 
@@ -166,7 +168,8 @@ def _unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
 
 
 def _node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
-    recovered = f"recovered term {event.term} and {event.recovered} entries" if event.term else "empty disk"
+    entries = "1 entry" if event.recovered == 1 else f"{event.recovered} entries"
+    recovered = f"recovered term {event.term} and {entries}" if event.term else "empty disk"
     return _add_log_line(
         view, event.at_us, event.node, "READY", f"pid {event.pid}, {recovered}", pid=event.pid, public_text=recovered
     )
@@ -369,7 +372,7 @@ def _clock_gap(view: ClusterView, event: e.ClockGap) -> ClusterView:
 
 def _telemetry_lost(view: ClusterView, event: e.TelemetryLost) -> ClusterView:
     view = replace(view, lost=view.lost + event.count)
-    return _add_log_line(view, event.at_us, event.node, "LOST", f"{event.count} safety events could not be delivered")
+    return _add_log_line(view, event.at_us, event.node, "LOST", f"events not delivered to the checkers: {event.count}")
 
 
 def _node_complaint(view: ClusterView, event: e.NodeComplaint) -> ClusterView:

@@ -6,7 +6,7 @@ constrains nothing, so it is always `fail`.
 
 from __future__ import annotations
 
-from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply
+from cluster.core.kv.ops import NO_SESSION, Cas, Get, Operation, Put, Reply
 from cluster.core.types import NodeId
 from cluster.telemetry.control import NOT_SWAPPED
 
@@ -20,6 +20,14 @@ _ERROR_LABELS = {
     "another entry was applied in its place": "the log entry was overwritten by another entry",
     "no connection in time": "connection timed out",
     "nobody was asked": "no node was contacted",
+    "not a voter": "the node is not a member of the Raft cluster",
+    "overloaded": "the node has too many pending requests",
+    NO_SESSION: "the client session has expired or does not exist",
+}
+# Display text for the start of `Reply.error` values that end with a node name or a cause.
+_ERROR_PREFIX_LABELS = {
+    "handing over to ": "leadership is being transferred to ",
+    "no connection: ": "cannot connect: ",
 }
 
 
@@ -59,8 +67,16 @@ def completion_fields(operation: Operation, reply: Reply) -> tuple[str, Value, s
 def describe_reply(operation: Operation, reply: Reply, node: NodeId) -> str:
     """Return the response text of a `put` or `get` command that `node` answered."""
     if reply.outcome != "ok":
-        return f"{_ERROR_LABELS.get(reply.error, reply.error)} (request sent to {node})"
+        return f"{_describe_error(reply.error)} (request sent to {node})"
     if not isinstance(operation, Get):
         return f"written by {node}, revision {reply.revision}"
     found = "does not exist" if reply.value is None else f"= {reply.value}"
     return f"{operation.key} {found} ({node}, revision {reply.revision})"
+
+
+def _describe_error(error: str) -> str:
+    """Return the display text for a `Reply.error` value."""
+    for prefix, label in _ERROR_PREFIX_LABELS.items():
+        if error.startswith(prefix):
+            return label + error.removeprefix(prefix)
+    return _ERROR_LABELS.get(error, error)

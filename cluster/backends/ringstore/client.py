@@ -49,7 +49,7 @@ class StoreClient:
                 sent = True
                 return await response
         except TimeoutError:
-            error = f"{node}: no answer in time"
+            error = f"{node}: request timed out"
         except OSError as failure:
             error = f"{node}: no connection: {failure.strerror or failure}"
         except ProtocolError as failure:

@@ -77,7 +77,7 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
         Observation(
             newest.node,
             newest.at_us,
-            f"{source} recorded entry {last} (term {entry[0]}) as committed, voters {newest.group}",
+            f"{source} recorded entry {last} (term {entry[0]}) as committed (voters: {newest.group})",
         ),
         *(
             Observation(event.node, event.at_us, f"log ends at {event.recovered} (term {event.last_term})")

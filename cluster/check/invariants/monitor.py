@@ -52,7 +52,8 @@ class Monitor:
         """Mark the status unknown if the monitor depends on the lost events."""
         if self.needs_every_event and self._state == OK:
             self._state = UNKNOWN
-            self._evidence = f"{lost.count} safety events from {lost.node} were lost at {lost.at_us / SECOND:.3f} s"
+            events = "1 event" if lost.count == 1 else f"{lost.count} events"
+            self._evidence = f"the checker missed {events} from {lost.node} at {lost.at_us / SECOND:.3f} s"
 
     def _violated(
         self, at_us: Micros, evidence: str, *observations: Observation, detail: ViolationDetail | None = None

@@ -59,7 +59,7 @@ VERBS = (
         usage="set NAME VALUE",
         group="protocol",
         danger="reversible",
-        help="Change a protocol setting. Each node applies it when it next starts.",
+        help="Change a protocol setting. Takes effect on each node at its next start.",
         example="set pre_vote off",
         undo="restore the old value and restart",
     ),

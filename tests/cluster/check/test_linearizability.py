@@ -310,7 +310,7 @@ def test_witness_is_the_shortest_prefix_with_times_processes_and_replicas() -> N
     (violation,) = check(lines).violations
     assert violation.evidence == "x: no linearizable order exists for read 'old' by process 3 at n1"
     assert violation.witness == (
-        "(1 earlier operations on x)",
+        "(1 earlier operation on x)",
         "0.003000–0.005000  write 'a' by process 1  n2  ok",
         "0.004000–0.006000  write 'b' by process 2  n3  ok",
         "0.007000–…  write 'later' by process 4  n2  open",

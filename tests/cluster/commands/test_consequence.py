@@ -88,7 +88,7 @@ def test_membership_needs_a_quorum_without_the_removed_nodes() -> None:
     two_down = msgspec.structs.replace(FIVE, down=("n1",), paused=("n2",))
     assert consequence(parse("remove n1 n2"), two_down) is None
     assert consequence(parse("remove n5"), two_down) == (
-        "2 of the 4 remaining voters are running and 3 are needed: quorum will be lost."
+        "Quorum will be lost (remaining voters: 4, running: 2, needed: 3)."
     )
 
 

@@ -367,7 +367,7 @@ def test_lost_safety_events_make_the_status_unknown() -> None:
         "leaders are heard",
     }
     assert {name for name, shown in states.items() if shown == "unknown"} == set(states) - sampled
-    assert monitors.statuses()["election safety"].evidence == "5 safety events from n3 were lost at 2.000 s"
+    assert monitors.statuses()["election safety"].evidence == "the checker missed 5 events from n3 at 2.000 s"
     monitors.feed(role("n3", 100, "leader", 2))
     assert monitors.statuses()["election safety"].state == "violated", "red outranks unknown"
 
