@@ -36,7 +36,7 @@ Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16
 INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
-    " · wait (delay the next batch) · go (start it) · leave"
+    " · wait (hold the next request batch) · go (start the held batch) · leave"
 )
 _NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
 _BACKLOG_MAX = 1_000
@@ -139,7 +139,11 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
                 return self._session.inject(rest, on_result)
             case "wait" | "go":
                 self._session.set_hold(word.lower() == "wait")
-                return "next batch on hold; type 'go' to start it" if word.lower() == "wait" else "drill resumed"
+                return (
+                    "the next request batch is on hold; type 'go' to start it"
+                    if word.lower() == "wait"
+                    else "drill resumed"
+                )
         raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
 
     def end(self, text: str) -> None:

@@ -13,7 +13,7 @@ from scenarios.spec.model import IncidentSpec
 
 USAGES = {
     "ack": "ack: acknowledge the page",
-    "status": "status: show the last batch and the page status",
+    "status": "status: show the latest request results and the page status",
     "ps": "ps: list the processes and the longest gap in each log",
     "log": "log PROCESS [TEXT]: show the log of a process",
     "find": "find TEXT: search all logs, for example for an order ID",
@@ -25,8 +25,8 @@ USAGES = {
     "hint": f"hint: show the next hint (costs {HINT_COST} points)",
     "settings": "settings: list the service settings and their values",
     "mitigate": "mitigate SETTING VALUE: change a setting",
-    "restart": "restart PROCESS: restart a process in the running batch",
-    "resolve": "resolve: resolve the incident (needs two consecutive clean batches)",
+    "restart": "restart PROCESS: restart a process (current request batch only)",
+    "resolve": "resolve: close the incident after two clean request batches in a row",
 }
 
 

@@ -14,7 +14,7 @@ from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
 from scenarios.drill.scoring import ActionRecord
 
-COMPARISON_NOTICE = "one more batch will run without your mitigations, for comparison"
+COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
 
 
 class Console:
@@ -109,9 +109,9 @@ class Console:
         if not self.resolve_requested:
             return "rejected: the service has not recovered yet"
         if not self._journal.recovered:
-            return "pending: waiting for a second clean batch to confirm recovery"
+            return "pending: waiting for a second clean request batch to confirm recovery"
         comparison = f"; {COMPARISON_NOTICE}" if self._driver.needs_comparison else ""
         if self._journal.running:
-            return f"pending: waiting for the current batch to confirm recovery{comparison}"
+            return f"pending: waiting for the current request batch to confirm recovery{comparison}"
         self.resolved_while_idle.set()
         return f"incident resolved{comparison}"

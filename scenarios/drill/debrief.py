@@ -134,7 +134,7 @@ class ObservedEffect(NamedTuple):
     def description(self) -> str:
         """The effect as text, such as `7 → 0 violations`, with the served shares if either is low."""
         if self.after is None:
-            return "effect unknown: no batch ran after the change"
+            return "effect unknown: no requests ran after the change"
         if self.before is None:
             return f"{format_violations(self.after)} afterwards{self._served(f'{self.served_after:.0%}')}"
         served = self._served(f"{self.served_before:.0%} → {self.served_after:.0%}")
@@ -200,16 +200,20 @@ def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
     ack_target_s = drill.target_detect_s * log.target_multiplier
     affected = [batch for batch in log.batches if batch.affected]
     if affected and all(batch.invalid for batch in affected):
-        return "none of the affected batches had a valid result"
+        return "no request batch produced a valid result during the incident"
     total = format_violations(impact.violations)
     share = impact.preventable_share
     if not share and not score.parts[IMPACT_PART]:
         return f"{total}; the drill ended too early to score the impact"
     target = f"the ack target time ({ack_target_s:.0f} s)"
     if not share:
-        no_penalty = f"{total}; no penalty, because the affected batches started before {target}"
+        no_penalty = f"{total}; no penalty, because the affected request batches started before {target}"
         return no_penalty if impact.violations else total
-    batches = f"the batches that started after {target}" if log.alerts else "no alert fired, and the affected batches"
+    batches = (
+        f"the request batches that started after {target}"
+        if log.alerts
+        else "no alert fired, and the affected request batches"
+    )
     if any(batch.violations for batch in preventable_batches(log, drill)):
         return f"{total}; {batches} had {share:.0%} of the impact expected without mitigation"
     return f"{total}; {batches} failed to serve {share:.0%} of requests"

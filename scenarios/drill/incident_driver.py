@@ -275,21 +275,21 @@ class IncidentDriver:
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return "applied immediately"
-        return "applies from the next batch"
+        return "applies from the next request batch"
 
     def restart(self, name: str) -> str:
         """Restart a process in the running batch and describe the effect. Raise `UsageError` between batches."""
         is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
             raise UsageError(
-                f"cannot restart {name}: the process exists only while a batch is running; try again in the next batch"
+                f"cannot restart {name}: the process is not running; try again during the next request batch"
             )
         if is_up[name]:
             self._session.submit(f"crash {name}")
             self._awaiting_restart.add(name)
         else:
             self._session.submit(f"restart {name}")
-        return "affects only the running batch"
+        return "affects only the current request batch"
 
     def inject(self, line: str, on_result: ResultCallback) -> str:
         """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.
@@ -298,6 +298,6 @@ class IncidentDriver:
         """
         if self._session is None or not self._is_workload_running:
             self._queued_injections.append((line, on_result))
-            return f"queued for the next batch: {line}"
+            return f"queued for the next request batch: {line}"
         self._pending_injections[self._session.submit(line)] = line, on_result
         return f"injecting: {line}"

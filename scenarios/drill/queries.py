@@ -14,8 +14,8 @@ from scenarios.spec.model import IncidentSpec
 
 LINES_MAX = 20
 HELP = f"""\
-Investigate (ps, log, find and pin use the last completed batch):
-  status                  show the last batch and the page status
+Investigate (ps, log, find and pin use the last completed batch of requests):
+  status                  show the latest request results and page status
   ps                      list the processes and the longest gap in each log
   log PROCESS [TEXT]      show the log of a process
   find TEXT               search all logs, for example for an order ID
@@ -27,7 +27,7 @@ Respond:
   pin [FILE]              pin a log file as evidence, or list the files
   diagnose CAUSE          choose the root cause by letter, ID or phrase
   mitigate SETTING VALUE  change a setting
-  restart PROCESS         restart a process in the running batch
+  restart PROCESS         restart a process (current request batch only)
   note TEXT               write the summary for the post-mortem
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
@@ -71,7 +71,7 @@ def run_query(
         case "pin" if rest:
             return None
         case "ps" | "log" | "find" | "pin" if batch is None:
-            raise UsageError("no batch has completed yet")
+            raise UsageError("no request batch has completed yet")
         case "ps" if batch is not None:
             return list(_format_processes(batch.processes))
         case "pin" if batch is not None:
@@ -99,7 +99,9 @@ def _format_matches(batch: BatchObservation, pattern: str, process: str = "") ->
     more = [f"  … {len(found) - LINES_MAX} earlier lines omitted"] if len(found) > LINES_MAX else []
     if not found:
         silent = not batch.matching(process=process)
-        return [f"  {process} logged nothing in this batch" if silent else f"  no lines match {pattern!r}"]
+        return [
+            f"  {process} logged nothing during the last request batch" if silent else f"  no lines match {pattern!r}"
+        ]
     return [*more, *(f"  {batch.at_s(line):6.2f} s  {line.process:<10} {line.text}" for line in found[-LINES_MAX:])]
 
 

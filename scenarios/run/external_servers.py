@@ -86,7 +86,7 @@ def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], ur
     for name, backend in needed_backends(spec.backends, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
-                f"--backend {name}: this backend cannot be frozen, so it does not support manual runs; omit --backend"
+                f"--backend {name}: a manual run requires a backend that faultline can pause; omit --backend"
             )
 
 

@@ -129,7 +129,7 @@ def prepare_proxies(
         if (backend := backend_of(link.dst, groups)) and not backend_of(link.dst, servers):
             raise UsageError(
                 f"{backend}: this incident needs server {link.dst}, "
-                f"but the backend has only {len(urls[backend])} server(s)"
+                f"but the backend has too few servers ({len(urls[backend])} given)"
             )
     link_proxies = (
         *plan_proxies(wanted, servers),

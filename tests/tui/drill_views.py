@@ -142,7 +142,7 @@ class FakeDrill:
             raise UsageError(f"{line}: you have not been paged yet")
         parse_action(line, CARD, PLAN.choices)
         self.commands.append(line)
-        return "pending: waiting for the current batch to confirm recovery" if line == "resolve" else ""
+        return "pending: waiting for the current request batch to confirm recovery" if line == "resolve" else ""
 
     def complete(self, text: str) -> tuple[str, ...]:
         return ()

@@ -44,7 +44,10 @@ METAMORPHIC = (
         overrides={"sketch": "256x4", "update": "conservative"},
         expect="FAIL",
         min_violations=1,
-        why="incrementing only the lowest counters reduces overcounting, but some visitors are still rejected",
+        why=(
+            "conservative update increments only a client's lowest counters, which reduces "
+            "overcounting, but some visitors are still rejected"
+        ),
     ),
     MetamorphicCase(
         name="exact partner counters only",
@@ -61,8 +64,8 @@ METAMORPHIC = (
         overrides={"sketch": "2048x4"},
         expect="PASS",
         why=(
-            "the wider sketch's error bound is 60 requests, which is too small to push a legitimate client over "
-            "its limit"
+            "the wider sketch overcounts by at most 60 requests, which is too little "
+            "to push a legitimate client over its limit"
         ),
     ),
     MetamorphicCase(

@@ -55,8 +55,8 @@ METAMORPHIC = (
         overrides={"overlap": "1.67"},
         expect="PASS",
         why=(
-            "dropped registers lower the total by 40%, "
-            "but two thirds of the users are counted twice; the total is correct by coincidence"
+            "the total is correct only by coincidence: the merge drops part of the sketch data, which "
+            "lowers the count by 40%, but also counts two thirds of the users twice"
         ),
     ),
     MetamorphicCase(

@@ -52,8 +52,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=200,
         why=(
-            "sticky sessions keep the user carol on one gateway, which admits only 200 requests although her "
-            "limit is 1000"
+            "sticky sessions route all requests from the user carol to one gateway, which "
+            "admits only 200 of the 1000 that her limit allows"
         ),
     ),
     MetamorphicCase(
@@ -62,7 +62,10 @@ METAMORPHIC = (
         overrides={"timing": "at_the_edge", "period_ms": "6000"},
         expect="FAIL",
         min_violations=100,
-        why="1000 requests just before the boundary and 1000 just after it count against different windows",
+        why=(
+            "the limit is exceeded because 1000 requests count against the window that is "
+            "ending, and another 1000 against the next window"
+        ),
     ),
     MetamorphicCase(
         name="burst with a sliding window",

@@ -104,7 +104,7 @@ def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Li
 def _burst_evidence(line: Line) -> Evidence:
     text = (
         f"{line['request']}: admitted after {line['user']} had used "
-        f"up the allowed burst of {MAX_BURST} plus {RATE_PER_SECOND} per second"
+        f"up the allowed burst of {MAX_BURST} requests (refill rate {RATE_PER_SECOND}/s)"
     )
     return Evidence("over_burst", (line.where,), text, subjects=())
 

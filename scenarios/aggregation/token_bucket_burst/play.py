@@ -38,8 +38,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=500,
         why=(
-            "the user carol stays well below the rate limit, but sends five requests at a time, and the bucket "
-            "admits only one"
+            "the user carol stays well below the rate limit, but sends requests in bursts of "
+            "five, and the bucket admits only one request per burst"
         ),
     ),
     MetamorphicCase(

@@ -36,14 +36,17 @@ METAMORPHIC = (
         overrides={"payload": "5"},
         expect="FAIL",
         min_violations=1,
-        why="a given update is now in 1 message out of 10 instead of 1 out of 25, but convergence is still too slow",
+        why="the share of messages that carry a given update rises from 4% to 10%, but convergence is still too slow",
     ),
     MetamorphicCase(
         name="fanout of 6",
         overrides={"fanout": "6"},
         expect="FAIL",
         min_violations=1,
-        why="nodes send three times as many messages, but only 1 message in 25 carries a given update, as before",
+        why=(
+            "nodes send three times as many messages, but the share of messages "
+            "that carry a given update is still only 4%"
+        ),
     ),
     MetamorphicCase(
         name="fanout boost during slot moves",
@@ -57,7 +60,7 @@ METAMORPHIC = (
         overrides={"interval_ms": "50"},
         expect="FAIL",
         min_violations=2,
-        why="convergence takes the same number of rounds in half the time, which is still too slow",
+        why="gossip rounds run twice as often, which halves the convergence time, but convergence is still too slow",
     ),
     MetamorphicCase(
         name="push-pull with random entries",

@@ -52,8 +52,8 @@ METAMORPHIC = (
         overrides={"cas": "email"},
         expect="PASS",
         why=(
-            "nothing is lost, because Europe's quorum read already includes America's phone update; however, a "
-            "slightly later phone update would overwrite the new email address"
+            "no update is lost, because Europe reads America's phone update before writing; a phone update "
+            "that arrived slightly later would still overwrite the new email address"
         ),
     ),
     MetamorphicCase(

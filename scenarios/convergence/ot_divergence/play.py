@@ -52,8 +52,8 @@ METAMORPHIC = (
         overrides={"wait_ack": "on"},
         expect="PASS",
         why=(
-            "editors never apply unacknowledged edits, so remote edits land in the right place; however, users "
-            "see their own typing one second late"
+            "editors apply only acknowledged edits, so remote edits are inserted at the correct "
+            "position; however, users see their own typing one second late"
         ),
     ),
     MetamorphicCase(
@@ -68,7 +68,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"edits": "one_place"},
         expect="PASS",
-        why="every editor breaks the tie by the order in which the server received the inserts",
+        why="all editors order inserts at the same position by their arrival at the server",
     ),
     MetamorphicCase(
         name="inserts at the same position, naive tie-break",

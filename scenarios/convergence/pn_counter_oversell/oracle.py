@@ -152,6 +152,6 @@ def _rejected_with_stock_left(last_responses: dict[str, Line], units_left: int) 
         yield Evidence(
             "sent_away",
             (line.where,),
-            f"an order was rejected although {units_left} units remain in stock",
+            f"an order was rejected although stock was available (units left: {units_left})",
             subjects=(),
         )

@@ -35,8 +35,8 @@ METAMORPHIC = (
         overrides={"inventory": "cp"},
         expect="PASS",
         why=(
-            "Europe has three of five Raft members and sells all 20 units; "
-            "America has no quorum and sells nothing during the partition"
+            "the European region has three of the five Raft members and sells all 20 units; the "
+            "American region has no quorum and sells nothing during the partition"
         ),
     ),
     MetamorphicCase(
@@ -57,7 +57,7 @@ METAMORPHIC = (
         name="fewer customers than units in stock",
         overrides={"customers": "8+7"},
         expect="PASS",
-        why="the stock never runs out, so it does not matter that a PN-counter has no lower bound",
+        why="a PN-counter cannot enforce a lower bound, but demand is too low for the stock to reach zero",
     ),
     MetamorphicCase(
         name="fewer customers, sales replicated as increments",
@@ -88,8 +88,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=15,
         why=(
-            "each shop takes over the other's quota of 10 units while the other is still selling, so units are "
-            "sold twice"
+            "each shop reclaims the 10-unit quota of the unreachable shop, which "
+            "is still selling, so units are sold twice"
         ),
     ),
     MetamorphicCase(

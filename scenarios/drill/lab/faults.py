@@ -68,7 +68,7 @@ KINDS = {
         command=f"pause {{list}} {_FAULT_DURATION}",
         symptom="a hung process is listed as up but logs nothing",
         lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
-error. The only symptom is silence, and only a timeout ends the wait.""",
+error. The process stops responding, and callers can detect the failure only with a timeout.""",
         action_items=(
             "Find out why the process hung: a debugger, a frozen container or memory exhaustion",
             "Kill and restart the process if it does not recover",

@@ -41,8 +41,8 @@ METAMORPHIC = (
         overrides={"election_ms": "300", "spread": "wide", "heartbeat": "T/3"},
         expect="PASS",
         why=(
-            "each election finishes before the next one starts, "
-            "and followers tolerate a heartbeat that is two intervals late"
+            "each election finishes before the next one starts, and followers "
+            "tolerate a delay of two heartbeat intervals"
         ),
     ),
     MetamorphicCase(

@@ -57,8 +57,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the crashed worker's locks expire, but so does the lock of a slow (5 s) checkout, and its unit is "
-            "sold twice"
+            "the TTL releases the crashed worker's locks, but also expires the lock of a "
+            "slow (5 s) checkout, so one unit is sold twice"
         ),
     ),
     MetamorphicCase(
@@ -66,7 +66,10 @@ METAMORPHIC = (
         overrides={"ttl": "2s", "owner_token": "on"},
         expect="FAIL",
         min_violations=1,
-        why="the unit is sold only once, but two shoppers had reserved it at the same time",
+        why=(
+            "the owner check prevents a duplicate sale, but two shoppers still "
+            "hold a reservation for the same unit at once"
+        ),
     ),
     MetamorphicCase(
         name="TTL and heartbeat",

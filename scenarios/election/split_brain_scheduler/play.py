@@ -68,7 +68,7 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "no leader is elected during the partition, so the newsletter is late but sent once; "
+            "no new leader is elected during the partition, which delays the newsletter; "
             "the old leader still causes one duplicate email"
         ),
     ),
@@ -92,8 +92,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the old leader sent an email but did not log it, so the new leader sends it again with a higher "
-            "token, which fencing accepts"
+            "the old leader sends an email but does not record it; the new leader resends the email, "
+            "and fencing accepts the duplicate because its token is higher"
         ),
     ),
     MetamorphicCase(

@@ -37,7 +37,7 @@ METAMORPHIC = (
         overrides={"ttl_ms": "500"},
         expect="FAIL",
         min_violations=ORDERS,
-        why="the pause still exceeds the TTL",
+        why="the worker's pause is still longer than the lock TTL, so the lock expires",
     ),
     MetamorphicCase(
         name="longer lock TTL",

@@ -57,6 +57,6 @@ METAMORPHIC = (
         name="timeout longer than the pause",
         overrides={"timeout_ms": "2000"},
         expect="PASS",
-        why="no paused node is suspected, as long as no pause exceeds the timeout",
+        why="a paused node is not suspected if the pause is shorter than the failure detection timeout",
     ),
 )

@@ -33,7 +33,7 @@ METAMORPHIC = (
         name="hint window longer than the partition",
         overrides={"hint_window": "60000"},
         expect="PASS",
-        why="every missed write is stored as a hint and replayed when the partition heals",
+        why="hinted handoff stores every missed write and replays it when the partition heals",
     ),
     MetamorphicCase(
         name="inconsistency metric without repair",

@@ -43,8 +43,8 @@ METAMORPHIC = (
         overrides={"seeds": "each_rack"},
         expect="PASS",
         why=(
-            "two of the three seed nodes have power, so the cluster forms; starting them last delays it by only "
-            "one second"
+            "two of the three seed nodes have power, so the cluster forms; "
+            "starting the seed nodes last adds only one second"
         ),
     ),
     MetamorphicCase(
@@ -67,7 +67,7 @@ METAMORPHIC = (
         overrides={"on_no_seed": "wait"},
         expect="FAIL",
         min_violations=24,
-        why="waiting avoids the restart backoff, but the only seed is still down",
+        why="nodes that wait for a seed node avoid the restart backoff, but the only seed node is still down",
     ),
     MetamorphicCase(
         name="single seed started first",

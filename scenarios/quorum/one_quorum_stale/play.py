@@ -40,19 +40,25 @@ METAMORPHIC = (
         overrides={"read_repair": "on"},
         expect="FAIL",
         min_violations=60,
-        why="read repair copies data between the responding replicas, and neither has the newest cart",
+        why=(
+            "read repair copies data only between the two replicas that respond, and "
+            "neither replica has the latest version of the cart"
+        ),
     ),
     MetamorphicCase(
         name="durable hints",
         overrides={"hints": "durable"},
         expect="PASS",
-        why="after its restart, the coordinator sends the other replicas the writes that they missed (hints)",
+        why="after restarting, the coordinator uses hinted handoff to send the missed writes to the other replicas",
     ),
     MetamorphicCase(
         name="repair when a replica returns",
         overrides={"repair_on_return": "on"},
         expect="PASS",
-        why="the repair reconciles the replicas before the reads start, so the lost hints do not matter",
+        why=(
+            "repair synchronizes the replicas before the reads start, so the missed "
+            "writes arrive even without hinted handoff"
+        ),
     ),
     MetamorphicCase(
         name="write ONE, read ONE",

@@ -63,8 +63,8 @@ METAMORPHIC = (
         overrides={"autoscale": "on", "exact_fallback": "high_value"},
         expect="PASS",
         why=(
-            "a second filter is added at 4,000 entries, "
-            "which keeps the false positive rate within budget as the data grows"
+            "a second Bloom filter is added at 4,000 entries, which keeps the false "
+            "positive rate within the error budget as the data grows"
         ),
     ),
     MetamorphicCase(

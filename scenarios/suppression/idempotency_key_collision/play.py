@@ -52,8 +52,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=USERS_WITH_TWO_RENTS,
         why=(
-            "two distinct payments with the same amount and recipient share a key; the key must also identify the "
-            "item that is paid for"
+            "two distinct payments with the same amount and recipient share a key; "
+            "the key must also identify the purchased item"
         ),
     ),
     MetamorphicCase(
@@ -62,8 +62,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=USERS + USERS_WITH_TWO_RENTS,
         why=(
-            "20 payments are now rejected instead of silently lost, but 5 that are identical to an earlier "
-            "request are still lost"
+            "the server rejects 20 payments that reuse a key, but still silently drops 5 "
+            "payments that are identical to an earlier request"
         ),
     ),
     MetamorphicCase(
@@ -86,6 +86,6 @@ METAMORPHIC = (
         overrides={"key_ttl_ms": "50"},
         expect="FAIL",
         min_violations=LOST_RESPONSES,
-        why="the retry arrives after 700 ms, when its key has already expired",
+        why="the retry arrives after 700 ms, when its idempotency key has already expired",
     ),
 )

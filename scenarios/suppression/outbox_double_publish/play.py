@@ -44,7 +44,7 @@ METAMORPHIC = (
         overrides={"qos": "2"},
         expect="FAIL",
         min_violations=BATCH_SIZE,
-        why="MQTT QoS 2 delivers each packet exactly once, but the relay republishes the batch as five new packets",
+        why="MQTT QoS 2 delivers each packet exactly once, but the relay republishes five events as new packets",
     ),
     MetamorphicCase(
         name="QoS 2 with deduplication",
@@ -64,8 +64,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the five republished events are dropped, but the consumer loses its list of processed event IDs in "
-            "the crash, so one event is applied twice"
+            "the consumer discards the five republished events, but loses its in-memory list of "
+            "processed event IDs when it crashes, so one event is applied twice"
         ),
     ),
     MetamorphicCase(
@@ -74,7 +74,10 @@ METAMORPHIC = (
         overrides={"dedup_by": "payload"},
         expect="FAIL",
         min_violations=len(REPEAT_ORDERS),
-        why="two legitimate orders can have identical payloads; the second of each pair is wrongly dropped",
+        why=(
+            "two distinct orders can have identical payloads, so the consumer "
+            "wrongly drops the second order as a duplicate"
+        ),
     ),
     MetamorphicCase(
         name="events marked as published before they are sent",
@@ -82,7 +85,10 @@ METAMORPHIC = (
         overrides={"mark": "before"},
         expect="FAIL",
         min_violations=BATCH_SIZE,
-        why="the crash loses the batch instead of duplicating it, and the consumer cannot recover unpublished events",
+        why=(
+            "the relay crashes after marking events as published but before sending "
+            "them, so the consumer never receives those events"
+        ),
     ),
     MetamorphicCase(
         name="Redis Streams",
@@ -96,6 +102,6 @@ METAMORPHIC = (
         base="canonical",
         overrides={"bus": "redis"},
         expect="PASS",
-        why="the same idempotent consumer works with either bus",
+        why="the idempotent consumer discards duplicates from Redis Streams as well as from MQTT",
     ),
 )

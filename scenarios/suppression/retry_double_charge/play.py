@@ -32,14 +32,14 @@ METAMORPHIC = (
         overrides={"client_key": "per_payment"},
         expect="FAIL",
         min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
-        why="a key has no effect unless the server checks it",
+        why="an idempotency key has no effect unless the server checks it",
     ),
     MetamorphicCase(
         name="server deduplication without a client key",
         overrides={"server_idem": "on", "store": "same_txn", "concurrent": "lock"},
         expect="FAIL",
         min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
-        why="without a key, the server treats two attempts as two payments",
+        why="without an idempotency key, the server treats a retry as a new payment",
     ),
     MetamorphicCase(
         name="new key for each attempt",
@@ -47,7 +47,7 @@ METAMORPHIC = (
         overrides={"client_key": "per_attempt"},
         expect="FAIL",
         min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
-        why="the key must be generated once per payment, before the first attempt",
+        why="the idempotency key must be generated once per payment, before the first attempt",
     ),
     MetamorphicCase(
         name="check then insert",
@@ -88,7 +88,9 @@ METAMORPHIC = (
         overrides={"store": "redis", "crash": "after_effect"},
         expect="FAIL",
         min_violations=1,
-        why="the charge commits but its result is not stored, because the two systems share no transaction",
+        why=(
+            "the charge commits but its result is not stored, because the database and Redis do not share a transaction"
+        ),
     ),
     MetamorphicCase(
         name="crash with results stored in a separate transaction",

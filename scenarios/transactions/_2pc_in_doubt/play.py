@@ -80,27 +80,36 @@ METAMORPHIC = (
         name="standby with no decision log, crash before the decision",
         overrides={"coordinator": "raft"},
         expect="PASS",
-        why="the standby presumes abort, which is correct only because nothing was decided yet",
+        why=(
+            "the standby coordinator aborts the in-doubt transfers, which is safe only because "
+            "the crashed coordinator had not yet decided to commit"
+        ),
     ),
     MetamorphicCase(
         name="standby with no decision log, crash after the decision",
         overrides={"coordinator": "raft", "kill_point": "first_bank_told"},
         expect="FAIL",
         min_violations=IN_DOUBT,
-        why="the standby presumes abort, but one bank has already committed",
+        why="the standby coordinator aborts a transfer that one bank has already committed",
     ),
     MetamorphicCase(
         name="fixed variant, crash after the decision",
         base="canonical",
         overrides={"kill_point": "first_bank_told"},
         expect="PASS",
-        why="the standby tries to record ABORT, finds that a decision already exists, and applies that decision",
+        why=(
+            "the standby coordinator tries to record an abort, but finds an existing "
+            "decision in the log and applies it instead"
+        ),
     ),
     MetamorphicCase(
         name="heuristic abort before the decision",
         overrides={"heuristic": "abort"},
         expect="PASS",
-        why="the banks abort on their own, which is correct only because the coordinator had not decided yet",
+        why=(
+            "the banks abort without waiting for the coordinator, which is safe only "
+            "because the coordinator had not yet decided to commit"
+        ),
     ),
     MetamorphicCase(
         name="heuristic abort after the decision",
@@ -114,7 +123,7 @@ METAMORPHIC = (
         overrides={"lock_wait_ms": "500"},
         expect="FAIL",
         min_violations=IN_DOUBT,
-        why="blocked requests fail sooner, but the locks are held just as long",
+        why="blocked requests fail sooner, but in-doubt transfers still hold their locks",
     ),
     MetamorphicCase(
         name="table-level locking",

@@ -40,7 +40,7 @@ METAMORPHIC = (
         overrides={"store": "memory"},
         expect="FAIL",
         min_violations=CRASHES,
-        why="the crash that loses the response also loses the stored result",
+        why="the crash erases the in-memory result before the response is sent, so the retry issues a second refund",
     ),
     MetamorphicCase(
         name="results stored in a separate transaction",
@@ -74,14 +74,14 @@ METAMORPHIC = (
         overrides={"key": "saga+step+kind", "store": "same_txn"},
         expect="FAIL",
         min_violations=CRASHES,
-        why="a client's key has no effect unless the server deduplicates requests",
+        why="an idempotency key has no effect unless the server deduplicates requests",
     ),
     MetamorphicCase(
         name="no retries",
         overrides={"retry": "off"},
         expect="FAIL",
         min_violations=CRASHES,
-        why="no refund is duplicated, but three have an unknown outcome",
+        why="no refund is duplicated, but the outcome of three refunds is unknown",
     ),
     MetamorphicCase(
         name="stable key and transactional deduplication",

@@ -157,7 +157,7 @@ def _evidence(rule: str, booking: str, recorded: BookingRecords, text: str) -> E
 
 def _describe_refunds(recorded: BookingRecords) -> str:
     return (
-        "no refund" if not recorded.refunds else f"{len(recorded.charges)} charges and {len(recorded.refunds)} refunds"
+        "no refund" if not recorded.refunds else f"charges: {len(recorded.charges)}, refunds: {len(recorded.refunds)}"
     )
 
 

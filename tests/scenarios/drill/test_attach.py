@@ -76,7 +76,7 @@ async def test_instructor_can_hint_take_notes_and_hold_the_drill(shift: FakeSess
     async with serve_drill(shift, CARD, PLAN), seated("instructor") as role:
         await asked(role, "hint  who is silent?", "hint sent")
         await asked(role, "note slow start", "note saved")
-        await asked(role, "Wait", "next batch on hold")
+        await asked(role, "Wait", "the next request batch is on hold")
         assert shift.is_held
         await asked(role, "go", "drill resumed")
         assert not shift.is_held
@@ -102,7 +102,7 @@ async def test_instructor_injects_a_fault_and_sees_the_result(shift: FakeSession
             return len(lines)
 
     async with serve_drill(shift, CARD, PLAN), seated("instructor") as role:
-        await asked(role, "inject pause payd 3s", "queued for the next batch")
+        await asked(role, "inject pause payd 3s", "queued for the next request batch")
         shift.driver._session = cast(Any, Session())
         assert not lines
         shift.driver._enter_phase("running", 1)
@@ -121,7 +121,7 @@ async def test_instructor_injects_a_fault_and_sees_the_result(shift: FakeSession
 async def test_detaching_instructor_releases_the_hold(shift: FakeSession) -> None:
     async with serve_drill(shift, CARD, PLAN), seated("observer") as observer:
         async with seated("instructor") as instructor:
-            await asked(instructor, "wait", "next batch on hold")
+            await asked(instructor, "wait", "the next request batch is on hold")
             assert shift.is_held
         await asked(observer, "go", "observers cannot send commands")  # by then, the drill has noticed
         assert not shift.is_held

@@ -100,7 +100,7 @@ def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
         ((3, 1.0), (5, 1.0), "3 → 5 violations", False),
         ((3, 1.0), (1, 1.0), "3 → 1 violation", True),
         ((None, 1.0), (5, 0.5), "5 violations afterwards, 50% served", None),
-        ((3, 1.0), (None, 1.0), "effect unknown: no batch ran after the change", None),
+        ((3, 1.0), (None, 1.0), "effect unknown: no requests ran after the change", None),
     ],
 )
 def test_throughput_is_shown_when_violations_do_not_reflect_it(
@@ -143,12 +143,12 @@ def test_customer_impact_shows_its_scored_share() -> None:
 
     assert (
         told("..✖✖✓✓")
-        == "20 violations; no penalty, because the affected batches started before the ack target time (20 s)"
+        == "20 violations; no penalty, because the affected request batches started before the ack target time (20 s)"
     )
     assert (
-        told("..✖✖✖✓✓") == "30 violations; the batches that started after the ack target time (20 s) "
+        told("..✖✖✖✓✓") == "30 violations; the request batches that started after the ack target time (20 s) "
         "had 33% of the impact expected without mitigation"
     )
     assert told("..✖") == "10 violations; the drill ended too early to score the impact"
-    assert told("....!!") == "none of the affected batches had a valid result"
+    assert told("....!!") == "no request batch produced a valid result during the incident"
     assert told("..✓✓") == "0 violations"

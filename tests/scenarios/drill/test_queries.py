@@ -102,7 +102,7 @@ def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> No
 def test_invalid_query_is_rejected(batch: BatchObservation) -> None:
     with pytest.raises(UsageError, match=r"'w9' .*payd, w1"):
         look("log w9", batch)
-    with pytest.raises(UsageError, match="no batch has completed"):
+    with pytest.raises(UsageError, match="no request batch has completed"):
         look("ps", None)
 
 

@@ -77,7 +77,7 @@ def test_link_to_one_server_does_not_affect_the_others() -> None:
         assert urlsplit(found.urls("w1", URLS)["kv"][1]).port == found.args("x1")["listen"]
         assert found.groups == {"kv": ("kv1", "kv2")}
         one = {"kv": ("etcd://127.0.0.1:1",)}
-        with pytest.raises(UsageError, match="kv: this incident needs server kv2, but the backend has only 1 server"):
+        with pytest.raises(UsageError, match=r"kv: this incident needs server kv2, .*\(1 given\)"):
             prepare_proxies([Link("w1", "kv2")], PARAMS, GROUPS, one, Path("/work-dir"), stack)
 
 

@@ -178,7 +178,7 @@ def test_resolve_asks_for_confirmation() -> None:
     assert driver.drill.commands == []
     driver.press("enter")
     assert driver.drill.commands == ["resolve"]
-    assert driver.notices == ["resolve: pending: waiting for the current batch to confirm recovery"]
+    assert driver.notices == ["resolve: pending: waiting for the current request batch to confirm recovery"]
 
 
 def test_resolve_prompts_for_missing_summary() -> None:
