@@ -27,7 +27,7 @@ def test_debugger_opens_at_an_election_and_can_drop_a_vote(runtime: Path, column
         t.start("debug", "4", "--calm", XDG_STATE_HOME=str(runtime / "state"))
         t.until(r"DEBUG seed 4", r"PreVote", r"vote: yes")
         t.press("n")
-        t.until(r"n1 leads term 1", r"that is a majority")
+        t.until(r"n1 leads term 1", r"n1 has a majority")
         t.press("d")
         t.until(r"branches a b", r"✗", r"is lost: dropped by the user")
         t.press("v")

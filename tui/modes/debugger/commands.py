@@ -102,7 +102,7 @@ def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = debug_commands.command_name(text)
     if not verb:
-        return hints(f"{', '.join(_verbs(is_live))}, or a fault such as crash n3 for 1s")
+        return hints(f"{', '.join(_verbs(is_live))}, or a fault such as 'crash n3 for 1s'")
     if verb not in USAGES:
         matching_verbs = [word for word in _verbs(is_live) if word.startswith(verb)]
         fault = verb_at(text)

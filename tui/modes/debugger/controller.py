@@ -449,7 +449,7 @@ class DebuggerController(Controller):
         number = selection.message(self._view, self._store.ui)
         row = selection.row(self._view, self._store.ui)
         if row is not None and row.kind == "loss":
-            self.show_notice(f"m{number} is already lost")
+            self.show_notice(f"cannot drop message m{number}: it is already lost")
         elif number:
             self.ask(f"drop m{number}")
         else:

@@ -33,7 +33,8 @@ ACTIONS = (
         key_label="4",
         group="screens",
         label="Timeline",
-        description="Show the messages between nodes and their causes. Starts tracing; :messages off stops it.",
+        description="Show the messages between nodes and their causes. Starts message tracing; to stop tracing, "
+        "type ':messages off'.",
         keywords="debugger, sequence diagram",
         order=4,
     ),
@@ -54,7 +55,8 @@ ACTIONS = (
         key_label=", .",
         group="debugger",
         label="Message",
-        description="Select the previous (,) or next (.) message, including messages in the same row. Also ← and →.",
+        description="Select the previous (,) or next (.) message, including messages in the same row. "
+        "The ← and → keys also work.",
     ),
     Action(
         name="time-on",
@@ -90,7 +92,8 @@ ACTIONS = (
         key_label="enter",
         group="debugger",
         label="Open",
-        description="Expand a collapsed row, show a message in full, or jump to the selected cause. esc closes.",
+        description="Expand a collapsed row, show a message in full, or jump to the selected cause. "
+        "Press esc to close.",
         keywords="expand a row or message",
     ),
     Action(
@@ -120,7 +123,7 @@ ACTIONS = (
         key_label="w",
         group="debugger",
         label="Why",
-        description="Explain the causes of the selected row. ↑ ↓ select one, enter jumps to it.",
+        description="List the causes of the selected row. Select a cause with ↑ ↓ and press enter to jump to it.",
         keywords="explain why this happened",
     ),
     Action(
@@ -149,7 +152,8 @@ ACTIONS = (
         key_label="/",
         group="debugger",
         label="Search",
-        description="Search, for example: RequestVote from n4, role leader, commit 21 of n1, crash. tab completes.",
+        description="Search for an event, such as 'RequestVote from n4', 'role leader', 'commit 21 of n1' or 'crash'. "
+        "Press tab to complete.",
         keywords="find a vote or a crash",
     ),
     Action(

@@ -22,7 +22,7 @@ LEGENDS: dict[str, Legend] = {
             Symbol("?", "dim", "unknown: gap in the trace"),
             Symbol(LINES["leader"], "leader", "lifeline of a leader"),
             Symbol(LINES["candidate"], "candidate", "lifeline of a candidate"),
-            Symbol("!", "bad", "truncates conflicting log entries"),
+            Symbol("!", "bad", "conflicting log entries truncated"),
             Symbol("•", "warn", "suspicion or rumor"),
         ],
         "Time bar": [

@@ -17,7 +17,7 @@ from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
 
-SEARCH_HINT = "Examples: leader, RequestVote from n4, n3 suspected, crash. tab completes."
+SEARCH_HINT = "Examples: leader, RequestVote from n4, n3 suspected, crash (tab to complete)"
 
 
 class Navigator(Protocol):

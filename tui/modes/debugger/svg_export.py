@@ -38,7 +38,7 @@ def export_svg(trace: RunTrace, first: int, last: int) -> Export:
     )
     omitted = max(0, len(diagram_rows) - ROWS_MAX)
     if omitted:
-        lines.append(((f"… and {omitted:,} more rows: use 'from' and 'to' to select fewer steps", "dim"),))
+        lines.append(((f"… rows omitted: {omitted:,}. Select fewer steps with 'from' and 'to'.", "dim"),))
     return Export(_document(lines, ThemeStyles(THEMES[0])), rows_omitted=omitted)
 
 

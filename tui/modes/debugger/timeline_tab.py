@@ -146,7 +146,7 @@ class TimelineTab:
             return True
 
         if not playback.recording.has_turns:
-            self._dashboard.show_toast("no timeline: this lab was recorded without :messages on", bad=True)
+            self._dashboard.show_toast("no timeline: this lab was recorded without message tracing", bad=True)
         elif not self._debugger.has_run:
             self._dashboard.show_toast(LOADING)
             self._show_when_ready(load)

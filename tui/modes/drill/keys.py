@@ -108,7 +108,7 @@ ACTIONS = (
         key_label="r",
         group="drill",
         label="Restart",
-        description="Restart the selected process. Affects only the running batch.",
+        description="Restart the selected process. The restart affects only the current batch of requests.",
         keywords="restart a process",
     ),
     Action(
@@ -141,7 +141,7 @@ ACTIONS = (
         key_label="→",
         group="drill",
         label="Next batch",
-        description="Show the next batch.",
+        description="Show the next batch of requests.",
     ),
     Action(
         name="first-line",

@@ -9,8 +9,8 @@ from tui.widgets.legend import Legend, Symbol
 
 _BATCHES = {
     BatchState.RUNNING: "batch running",
-    BatchState.CLEAN: "batch without violations",
-    BatchState.IMPACTED: "batch with violations (count shown)",
+    BatchState.CLEAN: "batch of requests with no violations",
+    BatchState.IMPACTED: "batch of requests with violations (count shown)",
     BatchState.UNSCORED: "not scored: the host was overloaded",
 }
 _DRILL_BATCHES = [
@@ -23,7 +23,7 @@ LEGENDS: dict[str, Legend] = {
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert resolved"),
             Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
-            Symbol("·", "dim", "the event did not occur in this batch"),
+            Symbol("·", "dim", "the counted event did not occur in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),
         ],
     },

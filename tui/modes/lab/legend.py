@@ -13,8 +13,8 @@ from tui.widgets.log_cells import COMMIT_MARK
 _RUMOUR_MEANINGS = {
     "origin": "origin of the rumor",
     "new": "received the rumor this round",
-    "knows": "received it earlier",
-    "not": "has not received it",
+    "knows": "received the rumor earlier",
+    "not": "has not received the rumor",
     "cut": "partitioned from the origin",
     "paused": "paused",
     "dead": "down",
@@ -32,8 +32,8 @@ _FAULT_MEANINGS = {
     "disk": "disk fault",
 }
 _LAG_MEANINGS = {
-    lag.OLD_KEYS: "has outdated keys",
-    lag.OLD_GENERATION: "has state from before a restart",
+    lag.OLD_KEYS: "observer has outdated keys",
+    lag.OLD_GENERATION: "observer has pre-restart state",
     lag.NEVER: "unknown to this observer",
     lag.NO_DATA: "no report from this observer",
     lag.SELF: "the node itself",
@@ -70,7 +70,8 @@ LEGENDS: dict[str, Legend] = {
             Symbol(
                 "lag",
                 "text",
-                "entries behind the highest commit index. Values are sampled per node, so a follower can appear ahead.",
+                "entries behind the highest commit index. Nodes report at different times, so a follower can "
+                "appear ahead.",
             ),
         ],
     },

@@ -153,7 +153,7 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
     assert branch.over
     assert (driver.row.kind, driver.row.messages) == (LOSS, (vote,))
     driver.press("d")
-    assert driver.notices == [f"m{vote} is already lost"]
+    assert driver.notices == [f"cannot drop message m{vote}: it is already lost"]
     driver.press("u")
     assert driver.store.get(DebugView).current_name == "a"
     driver.press("u")

@@ -80,12 +80,12 @@ def test_narrator_explains_election() -> None:
         "A pre-vote comes first, so that a node that cannot win does not disrupt the cluster.",
         "n1 asks n2, n3, n4 and n5 whether it could win term 1. "
         "A pre-vote is not binding and does not start a new term.",
-        "n4 and n5 would vote for n1: with n1's own vote, that is a majority, "
-        "so n1 starts term 1 and votes for itself. "
+        "n4 and n5 would vote for n1. Including its own vote, n1 has a majority "
+        "and starts an election for term 1. "
         "The later responses from n2 and n3 are not needed.",
         "n1 asks n2, n3, n4 and n5 for their votes in term 1. "
         "A node votes once per term, and only if the candidate's log is up to date.",
-        "n2 and n3 vote for n1: with n1's own vote, that is a majority, so n1 leads term 1. "
+        "n2 and n3 vote for n1. Including its own vote, n1 has a majority and becomes leader for term 1. "
         "The later responses from n4 and n5 are not needed.",
         "n1 sends AppendEntries to n2, n3, n4 and n5 as leader of term 1: they follow it.",
     ]
@@ -99,7 +99,8 @@ def test_narrator_counts_earlier_votes_with_decisive_vote() -> None:
         if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns)
     )
     assert explain_row(branch.trace, decides) == (
-        "n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1."
+        "n4 votes for n3. Including its own vote and earlier support from n5, "
+        "n3 has a majority and becomes leader for term 1."
     )
 
 
@@ -156,7 +157,7 @@ def test_narrator_reports_lost_vote_as_not_needed() -> None:
     branch = run.view.branch
     lost = next(row for row in branch.rows if elects.messages[-1] in row.messages)
     assert explain_row(branch.trace, lost).endswith(
-        "is lost: dropped by the user. n1 has enough votes without this one."
+        "is lost: dropped by the user. n1 has enough votes without this response."
     )
 
 

@@ -111,7 +111,7 @@ def test_search_prompt_starts_empty_and_enter_repeats_last_search(driver: Driver
 def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
     driver.press("slash")
     driver.type("n4 candidate")
-    assert "n4 starts term 2" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
+    assert "starts an election for term 2" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
     driver.press("slash")
     driver.type("n4 king")
     assert driver.notices[-1].startswith("column 4: invalid argument 'king': expected an event")
@@ -119,6 +119,6 @@ def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
 
 def test_next_key_skips_process_starts(driver: Driver) -> None:
     driver.press("n")
-    assert "leads term 1" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
+    assert "leader for term 1" in explain_row(driver.store.get(DebugView).branch.trace, driver.row)
     driver.press("N")
     assert driver.notices == ["no election or fault before this step"]

@@ -92,7 +92,7 @@ def test_confirmed_command_names_its_targets(seen: str, text: str) -> None:
 def test_random_target_is_not_named() -> None:
     assert (
         typed(sample.healthy(), "cut any | rest")[0].text
-        == "'any' picks a random node when the command runs, from n1 n2 n3 n4 n5"
+        == "when the command runs, 'any' picks a random node from n1 n2 n3 n4 n5"
     )
     assert not re.search(r"\bn\d", typed(sample.healthy(), "wipe any")[0].text)
 

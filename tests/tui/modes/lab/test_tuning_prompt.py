@@ -80,7 +80,7 @@ def test_undo_names_the_newer_of_tuning_and_fault() -> None:
         ({"threshold": 12.0}, narrator.EFFECT_OF_TOLERANCE[0]),
         ({"acceptable_pause_us": 0}, narrator.EFFECT_OF_TOLERANCE[1]),
         ({"fanout": 1}, narrator.EFFECT_OF_TUNING["fanout"][1]),
-        ({"timeout_us": 2000 * MS}, "The deciding detector, akka, does not use this setting."),
+        ({"timeout_us": 2000 * MS}, "This setting does not affect the detector in use (akka)."),
     ],
 )
 def test_narrator_explains_a_tuning_for_a_few_seconds(values: dict[str, object], effect: str) -> None:

@@ -67,7 +67,7 @@ def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     if row.kind == FAULT:
         return f"{labels.faults_and_changes(row.events)}.{'' if row.step else _FOR_NEWCOMERS}"
     if row.kind == FOLD:
-        return f"Routine traffic (enter expands it): {labels.fold_labels(row)[0]}. No role or vote changes."
+        return f"Routine traffic: {labels.fold_labels(row)[0]}. No roles or votes change. Press enter to expand."
     if row.kind == NOTE:
         return _explain_note(row)
     sent = [message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None]
@@ -106,7 +106,7 @@ def _votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> 
     have = len(votes) + 1
     needed = majority(len(voters) + 1)
     if have >= needed:
-        return f" {sent.receiver} has enough votes without this one."
+        return f" {sent.receiver} has enough votes without this response."
     counted = f"{count(have, 'vote')}, including its own, and needs {needed}"
     return f" {sent.receiver} {'would have' if sent.kind == PRE_VOTE_RESPONSE else 'has'} {counted}."
 
@@ -196,7 +196,7 @@ def _explain_vote_answers(trace: RunTrace, row: DiagramRow, sent: Sequence[SentM
     decisive = next((turn for turn in row.turns if turn.change("role") is not None), None)
     if decisive is None:
         return f"{voters} {verb}."
-    after = f"{candidate} starts term {term} and votes for itself" if is_pre_vote else f"{candidate} leads term {term}"
+    after = f"starts an election for term {term}" if is_pre_vote else f"becomes leader for term {term}"
     others = {message.sender for message in sent if message.number in late} - {message.sender for message in in_time}
     noun = "responses" if len(others) > 1 else "response"
     rest = (
@@ -205,8 +205,8 @@ def _explain_vote_answers(trace: RunTrace, row: DiagramRow, sent: Sequence[SentM
         else ""
     )
     before = _voted_before(trace, row, decisive.step, sent[0])
-    counted = f"with {before} earlier and {candidate}'s own vote" if before else f"with {candidate}'s own vote"
-    return f"{voters} {verb}: {counted}, that is a majority, so {after}.{rest}"
+    counted = f"its own vote and earlier support from {before}" if before else "its own vote"
+    return f"{voters} {verb}. Including {counted}, {candidate} has a majority and {after}.{rest}"
 
 
 def _explain_rejections(trace: RunTrace, sent: Sequence[SentMessage]) -> str:
@@ -281,7 +281,7 @@ def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
         ]:
             text = f"{senders} gossips to {receivers}: {'; '.join(events)}"
         case _ if sent[0].kind == GOSSIP:
-            text = f"{senders} gossips its view of the nodes to {receivers}. Elections do not depend on gossip"
+            text = f"{senders} gossips its membership view to {receivers}. Elections do not depend on gossip"
         case _:
             text = f"{senders} to {receivers}: {labels.arrow_labels(sent[0])[0]}"
     changes = [f"{turn.node} {change}" for turn in row.turns if (change := describe_effects(PROTOCOLS, turn))]

@@ -75,7 +75,7 @@ def _suggest_after_page(view: DrillView) -> tuple[str, str]:
         return f"The incident will be resolved if this batch is also clean.{more}", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
-        return f"Two consecutive batches are clean. Press {keys}.", "good"
+        return f"The last two batches had no violations. Press {keys}.", "good"
     if view.completed_batches and view.completed_batches[-1].state == BatchState.UNSCORED:
         return UNSCORED_NOTICE, "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
@@ -83,7 +83,7 @@ def _suggest_after_page(view: DrillView) -> tuple[str, str]:
     if last is not None and last.state == BatchState.CLEAN and view.resolve_requested:
         return "One batch is clean. The incident will be resolved if the next batch is also clean.", "good"
     if last is not None and last.state == BatchState.CLEAN and trainee_changes:
-        return "One batch is clean. Wait for a second one to confirm recovery.", "good"
+        return "The last batch had no violations. Wait for a second clean batch to confirm recovery.", "good"
     if last is not None and last.state == BatchState.IMPACTED and not last.violations:
         return (
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",

@@ -187,7 +187,7 @@ def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: 
     if fault.do in RESPONSE_FAULTS:
         return (
             f"{variant_name(side).capitalize()} run: "
-            f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} so far{why}.",
+            f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} affected so far{why}.",
             "warn",
         )
     restart_hint = " Press r to restart it." if manual_note and fault.do in TERMINATING_FAULTS and not fault.ms else ""

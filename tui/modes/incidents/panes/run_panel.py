@@ -193,7 +193,7 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
             spans.append(texts[name][i])
         lines.append(spans)
     if ui.zoom and hidden:
-        omitted = f" ({run.omitted_rows} more are not tracked)" if run.omitted_rows else ""
+        omitted = f" (additional rows not recorded: {run.omitted_rows})" if run.omitted_rows else ""
         lines.append([(f" {scrolling.describe_hidden_rows(ui, hidden)}{omitted}", "dim")])
     elif hidden or run.omitted_rows:
         can_zoom = not ui.zoom and ui.pane <= len(SIDES)  # z enlarges the focused pane

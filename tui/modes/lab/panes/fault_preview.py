@@ -52,7 +52,7 @@ def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
         return ()
     if command.drawn:
         command.resolved(roster)
-        return hints(f"'any' picks a random node when the command runs, from {' '.join(roster.running)}")
+        return hints(f"when the command runs, 'any' picks a random node from {' '.join(roster.running)}")
     sides = _sides_after(text, roster)
     return tuple(
         _side_line(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)

@@ -143,7 +143,7 @@ def _describe_role(view: ClusterView, node: NodeView, state: NodeState) -> tuple
         if stale:
             assert leader is not None, "a newer leader exists"
             return f"leader in term {state.term}. Stale: {leader.node} is the leader in term {leader.term}", "bad"
-        quorum_note = "" if has_quorum_contact(view, state) else ". No quorum contact, so it cannot commit"
+        quorum_note = "" if has_quorum_contact(view, state) else ". Cannot reach a quorum or commit"
         return f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good"
     follows = f"follows {state.leader}" if state.leader else "no known leader"
     behind = leader is not None and leader.term > state.term
@@ -200,7 +200,7 @@ def _describe_clock(node: NodeView, state: NodeState, width: int) -> tuple[str, 
 def _describe_traffic(state: NodeState) -> str:
     dropped = sum(number for _, number in state.dropped)
     lost = f", {dropped} dropped by faults" if dropped else ""
-    return f"sent {state.sent}, received {state.received}{lost}; {state.gossip_rounds} gossip rounds"
+    return f"sent {state.sent}, received {state.received}{lost}; {count(state.gossip_rounds, 'gossip round')}"
 
 
 def _fault_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:

@@ -360,7 +360,7 @@ def _effect_of_tuning(field: str, before: Tuning, after: Tuning) -> str:
     if field == "detector":
         return f"The {after.detector} detector now decides which nodes are suspected."
     if after.detector not in DETECTORS_BY_SETTING.get(field, DETECTORS):
-        return f"The deciding detector, {after.detector}, does not use this setting."
+        return f"This setting does not affect the detector in use ({after.detector})."
     if_raised, if_lowered = EFFECT_OF_TUNING.get(field, EFFECT_OF_TOLERANCE)
     return if_raised if float(after.value(field)) > float(before.value(field)) else if_lowered
 

@@ -95,7 +95,7 @@ def _describe_checks(view: ClusterView) -> str:
     if failures:
         return f"{len(failures)} of {len(states)} checks failed. {' '.join(map(with_full_stop, failures))}"
     unknown = states.count("unknown")
-    return f"{unknown} of {len(states)} checks are inconclusive." if unknown else f"All {len(states)} checks pass."
+    return f"Inconclusive checks: {unknown} of {len(states)}." if unknown else f"All {len(states)} checks pass."
 
 
 def reasons(view: ClusterView) -> list[str]:

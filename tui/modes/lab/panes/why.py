@@ -93,7 +93,7 @@ def leadership(view: ClusterView) -> list[Line]:
         writable_text = (
             f"only {join_names(writable)} can write to disk" if writable else "no reachable voter can write to disk"
         )
-        lines.append((f"Votes must be persisted, but {writable_text}, and {quorum} of {total} are needed.", "bad"))
+        lines.append((f"Votes must be persisted, but {writable_text}. A quorum is {quorum} of {total}.", "bad"))
         return lines
     names = join_names(group)
     if leader is not None and leader.node not in group:
@@ -144,7 +144,7 @@ def _unavailable_voters(view: ClusterView) -> list[str]:
 
 
 def _describe_missing_quorum(view: ClusterView, group: list[NodeId], quorum: int, total: int) -> str:
-    needed = f"{quorum} of {total} are needed"
+    needed = f"a quorum is {quorum} of {total}"
     if not group:
         return f"No voter is running yet; {needed}." if not view.leader_terms else f"No voter is running; {needed}."
     if is_partitioned(view):
@@ -249,7 +249,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
         if holders
         else "no node has confirmed it yet"
     )
-    lines.append((f"It needs {quorum} of {len(voters_of(view))} voters; {holders_text}.", ""))
+    lines.append((f"The entry must reach {quorum} of {len(voters_of(view))} voters; {holders_text}.", ""))
     if own_disk:
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
     for cause, nodes in _group_by_cause(causes_by_node).items():

@@ -221,10 +221,10 @@ def test_response_faults_are_described() -> None:
     run = incidents_at(1.6).runs["broken"]
     held = ObservedFault(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
     for fault, words in (
-        (held, "Broken run: responses from payd to checkout are delayed by 1.5 s each (manual), 3 so far."),
+        (held, "Broken run: responses from payd to checkout are delayed by 1.5 s each (manual), 3 affected so far."),
         (
             replace(held, do="drop_response", ms=None),
-            "checkout are dropped after the requests are processed (manual), 3 so far.",
+            "checkout are dropped after the requests are processed (manual), 3 affected so far.",
         ),
     ):
         said, _ = sentence(replace(incidents_at(1.6), runs={"broken": replace(run, faults=(fault,))}), UIS["run"])

@@ -124,4 +124,4 @@ def test_hung_disks_prevent_election() -> None:
     assert "only 2 of 5 voters can write their vote to disk" in text
     assert style == "bad"
     said = [text for block in why.blocks(view) for text, _ in block]
-    assert "Votes must be persisted, but only n3 and n5 can write to disk, and 3 of 5 are needed." in said
+    assert "Votes must be persisted, but only n3 and n5 can write to disk. A quorum is 3 of 5." in said

@@ -69,7 +69,7 @@ def test_output_has_only_letters_digits_and_punctuation(view: ClusterView) -> No
 def test_stalled_commits_are_explained() -> None:
     said = " ".join(plain_text.reasons(views.quorum_lost()))
     assert "Why is there no" in said
-    assert "3 of 5 are needed" in said
+    assert "a quorum is 3 of 5" in said
 
 
 def test_node_description_has_role_and_problems() -> None:

@@ -43,7 +43,7 @@ def test_too_few_voters_run() -> None:
     text = told(sample.no_leader())
     assert "Why is there no leader? The last leader was lost 2.4 s ago." in text
     assert "n3 has been down for 2.4 s, n4 has been down for 2.4 s and n5 has been paused for 2.4 s." in text
-    assert "At most 2 voters are connected (n1 and n2), and 3 of 5 are needed" in text
+    assert "At most 2 voters are connected (n1 and n2), and a quorum is 3 of 5" in text
 
 
 def test_no_side_of_a_cut_has_a_quorum() -> None:
@@ -55,7 +55,7 @@ def test_no_side_of_a_cut_has_a_quorum() -> None:
     resigned = sample.replace(state, role="follower", leader=None, progress=(), quorum_age_us=-1)
     resigns = sample.e.RoleTaken("n3", now, "follower", 8, None, "hears no quorum")
     text = told(fold_all(view, [*sample.cut(now, 1, *sides), resigned, resigns, sample.e.Heartbeat(now + SECOND, 1)]))
-    assert "2 on side A, 2 on side B and 1 on side C; 3 of 5 are needed." in text
+    assert "2 on side A, 2 on side B and 1 on side C; a quorum is 3 of 5." in text
 
 
 def test_election_names_candidate_and_rejections() -> None:
@@ -101,7 +101,7 @@ def test_before_the_first_election() -> None:
 def test_stale_leaders_entry_lacks_a_quorum() -> None:
     text = told(sample.split_brain())
     assert "Why has n4 (term 7) not committed entry 1162 (and 4 more after it)?" in text
-    assert "It needs 5 of 9 voters; only n4 and n9 have it." in text
+    assert "The entry must reach 5 of 9 voters; only n4 and n9 have it." in text
     assert "n1, n2, n3, n5, n6 and 2 more: partitioned (#17)." in text
     assert (
         "n4 reaches 2 voters, and n3 is now the leader in term 8. n4's uncommitted entries will be overwritten." in text
@@ -117,7 +117,7 @@ def test_a_slow_disk_is_named_and_so_is_the_leaders_own() -> None:
     slow = tuple(NodeFault(node, disk="slow", disk_delay_us=200 * MS) for node in ("n1", "n2", "n5"))
     waiting = sample.replace(state, last_index=1205, progress=table)
     view = fold_all(view, [waiting, sample.e.PlanChanged(now, FaultPlan(nodes=slow), (sample.names(5),))])
-    assert "It needs 3 of 5 voters; only n3 and n4 have it. n1, n2 and n5: disk adds 200 ms" in told(view)
+    assert "The entry must reach 3 of 5 voters; only n3 and n4 have it. n1, n2 and n5: disk adds 200 ms" in told(view)
     hung = FaultPlan(nodes=(*slow, NodeFault("n3", disk="hang")))
     view = fold(view, sample.e.PlanChanged(now, hung, (sample.names(5),)))
     assert "only n4 has it. n3's own disk hangs" in told(view)

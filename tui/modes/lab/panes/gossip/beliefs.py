@@ -116,7 +116,7 @@ def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[
     nodes = count(len(observers(view)), "running node")
     if live_sets <= 1 and any(each.unknown for each in all_views):
         return wrap_to_rows(
-            f"No suspicions, but the {nodes} have not all discovered each other yet", width, "dim", lines_max=2
+            f"No node is suspected, but peer discovery is incomplete ({nodes})", width, "dim", lines_max=2
         )
     if live_sets <= 1:
         return wrap_to_rows(f"Converged: one membership view across {nodes}", width, "good", lines_max=2)

@@ -196,7 +196,7 @@ def _footer(
     """Return up to `footer_height` rows: a note on pooling, the largest lag, and the legend."""
     rows: list[Row] = []
     if footer_height > 1 and max(pooled_by) > 1:
-        rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]}.", "dim"),))
+        rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]} pairs.", "dim"),))
     remaining_rows = footer_height - len(rows)
     if remaining_rows > 0:
         text, style = _describe_largest_lag(view, table, width)

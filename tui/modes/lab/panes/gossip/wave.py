@@ -223,7 +223,7 @@ def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
     rounds = len(expected_spread(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"
     if width >= PUSH_ONLY_WIDTH_MIN:
-        model += f". Push-only gossip would need at least {min_push_rounds(nodes, fanout)}"
+        model += f". Push-only gossip would need at least {count(min_push_rounds(nodes, fanout), 'round')}"
     newest = max((number for number, _ in wave.learned.values()), default=0)
     if informed >= nodes:
         elapsed_us = max(report.at_us for report in wave.rumour.learned) - wave.rumour.began_us

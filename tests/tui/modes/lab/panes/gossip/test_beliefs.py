@@ -63,7 +63,7 @@ def test_node_without_evidence_is_unknown() -> None:
     assert state is not None
     unsure = tuple(sample.replace(b, phi_tenths=-1) if b.node == "n4" else b for b in state.beliefs)
     text = joined_text(beliefs.rows(fold(view, sample.replace(state, beliefs=unsure)), UiState(), 100, 10))
-    assert text.startswith("No suspicions, but the 5 running nodes have not all discovered each other yet")
+    assert text.startswith("No node is suspected, but peer discovery is incomplete (5 running nodes)")
     assert "n4 (up): unknown to n1, seen alive by n2, n3 and n5" in text
 
 

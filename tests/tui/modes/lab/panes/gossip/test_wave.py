@@ -50,7 +50,9 @@ def test_unreachable_nodes_are_shown_with_reason() -> None:
 
 def test_a_finished_wave_is_measured_against_the_model() -> None:
     text = joined_text(wave.rows(sample.full_wave(), UiState(), 118, 16))
-    assert "all 50 nodes in 3 rounds (264 ms); expected 3 rounds. Push-only gossip would need at least 3." in text
+    assert (
+        "all 50 nodes in 3 rounds (264 ms); expected 3 rounds. Push-only gossip would need at least 3 rounds." in text
+    )
 
 
 def test_fifty_nodes_fit_into_eighty_columns_one_cell_each() -> None:
