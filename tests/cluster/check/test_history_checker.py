@@ -382,9 +382,9 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
     from cluster.check import burst
 
     for name, value in (
-        ("CROWD", -1),
-        ("CROWD_CONFIGS_MAX", 1),
-        ("CROWD_STEPS_MAX", 1),
+        ("HIGH_CONCURRENCY", -1),
+        ("HIGH_CONCURRENCY_CONFIGS_MAX", 1),
+        ("HIGH_CONCURRENCY_STEPS_MAX", 1),
     ):
         monkeypatch.setattr(register, name, value)
     monkeypatch.setattr(burst, "BUDGET_STEPS", 1)

@@ -26,7 +26,9 @@ async def test_strings_are_dumped_by_value_and_other_keys_by_type(
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             lived = FakeProcess(tmp_path, {}, tasks)
-            vars(lived).update(backends={"redis": (server.url,)}, key_prefix="run:", go=lambda: asyncio.sleep(0))
+            vars(lived).update(
+                backends={"redis": (server.url,)}, key_prefix="run:", wait_for_start=lambda: asyncio.sleep(0)
+            )
             await keydump.main(cast(Process, lived))
             raise Over
     lines = [json.loads(line) for line in (tmp_path / "ledger" / "payd.jsonl").read_text().splitlines()]
