@@ -78,7 +78,7 @@ class Driver:
         return len(TimeScreen.PANES)
 
     def focused_pane(self) -> str:
-        return TimeScreen.PANES[(self.store.ui.pane - 1) % self.panes()].name
+        return TimeScreen.PANES[(self.store.ui.pane - 1) % self.pane_count()].name
 
 
 @cache
@@ -219,25 +219,28 @@ def test_listed_causes_jump_to_their_steps(driver: Driver) -> None:
 def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> None:
     driver.press("colon")
     driver.type("why commit 21 of n1")
-    assert driver.pane() == "reasons"
+    assert driver.focused_pane() == "reasons"
     answer = driver.store.get(DebugView).reasons
     assert answer[-1].text.startswith("fault #1 began")
     driver.press(*["down"] * (len(answer) - 1), "enter")
-    assert (driver.pane(), driver.row.kind, driver.step) == ("diagram", FAULT, answer[-1].step)
+    assert (driver.focused_pane(), driver.row.kind, driver.step) == ("diagram", FAULT, answer[-1].step)
     driver.press("down", "c", "n")
     assert driver.store.get(DebugView).reasons is answer
     driver.press("w", "up")
-    assert (driver.pane(), selection.debugger_state(driver.store.ui).reason) == ("reasons", len(answer) - 2)
+    assert (driver.focused_pane(), selection.debugger_state(driver.store.ui).reason) == ("reasons", len(answer) - 2)
     driver.press("escape")
-    assert (driver.pane(), driver.store.get(DebugView).command) == ("diagram", "")
+    assert (driver.focused_pane(), driver.store.get(DebugView).command) == ("diagram", "")
 
 
 def test_arrow_keys_return_to_diagram_when_why_pane_is_empty(driver: Driver) -> None:
     driver.press("n", "w", "home", "down")
-    assert (driver.pane(), selection.selected_index(driver.store.get(DebugView), driver.store.ui)) == ("diagram", 1)
+    assert (driver.focused_pane(), selection.selected_index(driver.store.get(DebugView), driver.store.ui)) == (
+        "diagram",
+        1,
+    )
     driver.press("n", "w", "colon")
     driver.type("to RequestVote from n4")
-    assert driver.pane() == "diagram"
+    assert driver.focused_pane() == "diagram"
 
 
 def test_notice_stays_until_next_key(driver: Driver) -> None:
@@ -316,9 +319,9 @@ def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> Non
 
 def test_escape_closes_zoomed_message(driver: Driver) -> None:
     driver.press("n", "enter")
-    assert (driver.pane(), driver.store.ui.zoom) == ("message", True)
+    assert (driver.focused_pane(), driver.store.ui.zoom) == ("message", True)
     driver.press("escape")
-    assert (driver.pane(), driver.store.ui.zoom) == ("diagram", False)
+    assert (driver.focused_pane(), driver.store.ui.zoom) == ("diagram", False)
 
 
 def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
@@ -357,14 +360,14 @@ def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
 def test_why_key_without_causes_shows_notice(driver: Driver) -> None:
     driver.press("w")
     assert "no earlier cause. Press ↓" in driver.notices[0]
-    assert driver.pane() != "reasons"
+    assert driver.focused_pane() != "reasons"
     driver.press("n", "w")
-    assert driver.pane() == "reasons"
+    assert driver.focused_pane() == "reasons"
 
 
 def test_enter_expands_fold_from_why_pane(driver: Driver) -> None:
     fold = next(place for place, row in enumerate(driver.store.get(DebugView).branch.rows) if row.kind == FOLD)
     driver.press(*["down"] * fold, "tab", "tab")
-    assert driver.pane() == "reasons"
+    assert driver.focused_pane() == "reasons"
     driver.press("enter")
     assert driver.row.kind != FOLD

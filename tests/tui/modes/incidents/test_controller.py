@@ -182,7 +182,7 @@ def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
     assert bench.press("tab", "down").ui.of(IncidentState).process == "fraud"  # the course has the same cursor
     assert bench.press("tab", "down").ui.of(IncidentState).setting == "lock"
     bench = Bench(incidents_at()).press("shift+tab", "shift+tab", "down", "down")
-    assert bench.pane() == "incident_verdict"
+    assert bench.focused_pane() == "incident_verdict"
     assert bench.ui.of(IncidentState).violation_index == 2
     assert bench.press("enter").opened == ["records"]
 
@@ -190,8 +190,8 @@ def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
 def test_comparison_gets_the_focus_and_enter_shows_all_rows() -> None:
     bench = Bench()
     bench.incident_keys.publish(incidents_at())
-    assert bench.pane() == "differences"
-    assert bench.press("enter").pane() == "broken"
+    assert bench.focused_pane() == "differences"
+    assert bench.press("enter").focused_pane() == "broken"
 
 
 def test_comparison_changes_settings_on_the_broken_side() -> None:
@@ -203,15 +203,15 @@ def test_comparison_changes_settings_on_the_broken_side() -> None:
 
 def test_tab_skips_the_unselected_run_panel() -> None:
     bench = Bench()
-    assert [bench.press("tab").pane() for _ in range(4)] == [
+    assert [bench.press("tab").focused_pane() for _ in range(4)] == [
         "incident_timeline",
         "toggles",
         "incident_verdict",
         "broken",
     ]
     bench.press("right")
-    assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
-    assert [bench.press("shift+tab").pane() for _ in range(4)] == [
+    assert (bench.ui.of(IncidentState).side, bench.focused_pane()) == ("canonical", "canonical")
+    assert [bench.press("shift+tab").focused_pane() for _ in range(4)] == [
         "incident_verdict",
         "toggles",
         "incident_timeline",
@@ -338,7 +338,7 @@ def test_stop_does_not_affect_another_incident() -> None:
 
 def test_running_one_side_from_the_catalog_selects_it() -> None:
     bench = Bench(screen="incidents").press("c")
-    assert (bench.ui.screen, bench.ui.of(IncidentState).side, bench.pane()) == ("run", "canonical", "canonical")
+    assert (bench.ui.screen, bench.ui.of(IncidentState).side, bench.focused_pane()) == ("run", "canonical", "canonical")
 
 
 def test_escape_goes_from_run_to_catalog_to_lab() -> None:
@@ -371,7 +371,7 @@ def test_opening_a_finished_run_selects_its_side() -> None:
     bench = Bench(replace(incidents_at(), runs={"canonical": incidents_at().runs["canonical"]}, differences=None))
     bench.incident_keys.open_finished_run(Path("/runs/one"))
     assert bench.incident_runs.asked == [("load",), ("open", "one")]
-    assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
+    assert (bench.ui.of(IncidentState).side, bench.focused_pane()) == ("canonical", "canonical")
 
 
 def test_selections_stay_valid() -> None:

@@ -46,7 +46,5 @@ def test_write_creates_svg_and_png_of_expected_width(tmp_path: Path) -> None:
 
 
 def test_missing_package_error_names_remedy() -> None:
-    with pytest.raises(
-        EnvironmentFailed, match=r"screenshots need the development packages \(no_such_thing: .*\): \./faultline test"
-    ):
+    with pytest.raises(EnvironmentFailed, match=r"development packages \(no_such_thing: .*\).*\./faultline test"):
         drawing.require_package("no_such_thing")

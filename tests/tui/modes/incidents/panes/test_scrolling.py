@@ -29,7 +29,7 @@ def zoomed(kind: str) -> Bench:
 
 
 def visible_rows(bench: Bench) -> set[str]:
-    pane = differences if bench.pane() == "differences" else broken
+    pane = differences if bench.focused_pane() == "differences" else broken
     rows = pane.rows(bench.store.get(IncidentView), bench.ui, 78, 16)
     return {found[1] for row in rows if (found := re.match(r" +(u\d+|row \d+)", "".join(text for text, _ in row)))}
 
