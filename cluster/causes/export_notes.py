@@ -26,4 +26,4 @@ def notes_for(format_name: str, export: Export) -> Iterator[str]:
             f"so the diagram ends before step {step}: continue with 'from {step}'"
         )
     if export.rows_omitted:
-        yield f"the last {export.rows_omitted:,} rows are omitted: use 'from' and 'to' to select fewer steps"
+        yield f"rows omitted at the end: {export.rows_omitted:,}; use 'from' and 'to' to select fewer steps"

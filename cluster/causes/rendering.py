@@ -220,7 +220,7 @@ def _trace_incomplete(claim: claims.TraceIncomplete) -> str:
         steps = f"after step {claim.after}"
     else:
         steps = f"between steps {claim.after} and {claim.until}"
-    return f"unknown: what {claim.node} did {period} ({steps})"
+    return f"the trace does not show what {claim.node} did {period} ({steps})"
 
 
 @render.register

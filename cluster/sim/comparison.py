@@ -13,7 +13,7 @@ import msgspec
 
 from cluster.causes.descriptions import describe_turn, format_seconds
 from cluster.causes.questions import claims_at_step
-from cluster.causes.rendering import render, violation_text
+from cluster.causes.rendering import counted, render, violation_text
 from cluster.core.types import MS, NodeId
 from cluster.sim.branch import Branch
 from cluster.telemetry.turns import Record, Turn
@@ -109,6 +109,6 @@ def _end_of_run_text(run: Branch) -> str:
     commit = max(int(trace.value(node, "commit", last) or 0) for node in run.setup.members)
     counters = outcome.exercised
     verdict = "all invariants hold" if violation is None else violation_text(violation.check_name, violation.evidence)
-    unknown = f"{counters.unknown} operation{'s' * (counters.unknown != 1)}"
-    operations = f"{counters.acked} writes acknowledged, {unknown} with unknown outcome"
+    unknown = counted(counters.unknown, "operation")
+    operations = f"{counted(counters.acked, 'write')} acknowledged, {unknown} with unknown outcome"
     return f"{leadership}, committed up to {commit}; {operations}; {verdict}"

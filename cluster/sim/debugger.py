@@ -81,7 +81,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {bug_names} {causes} the violation",
             *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_TURN_TEXT)]),
             f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.law)}). "
-            "If fixed after it, the violation still occurs.",
+            "If the fix comes later, the violation still occurs.",
             f"Found by bisection in {blame.runs} runs; other steps may also cause the violation.",
             reasons=reasons,
         )
@@ -122,7 +122,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             has_delivery = any(turn.sender for turn in self.run.trace.turns_at(self.step))
             hint = f"; to select the message of step {self.step}, run 'back' first" if has_delivery else ""
             raise UsageError(
-                f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}"
+                f"step {self.step + 1} delivers no message: specify one, such as m906, or use 'to RequestVote'{hint}"
             )
         return numbers[0]
 

@@ -66,7 +66,7 @@ _SUPPORTED = (
 )
 _UNSUPPORTED_REASONS = {
     model.Freeze: "only a live lab can be frozen",
-    model.Thaw: "only a live lab can be frozen (to resume a paused node, name it)",
+    model.Thaw: "only a live lab can be frozen (to resume a paused node, specify the node)",
     model.Pace: "a simulation runs in virtual time",
     model.PaceStep: "a simulation runs in virtual time",
     model.Keep: "a simulation ends with its script",

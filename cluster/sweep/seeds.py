@@ -90,7 +90,9 @@ class Totals(msgspec.Struct):
         """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
         unknown = ""
         if self.unjudged:
-            unknown = f"the histories of {self.unjudged} seeds could not be fully checked"
+            unknown = (
+                f"the client history of {self.unjudged} seed{'s' * (self.unjudged != 1)} could not be fully checked"
+            )
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
         return derive_verdict(self.lines, violated=self.violating > 0, unknown=unknown)

@@ -163,12 +163,17 @@ def _undecided_lines(operations: Operations, result: HistoryResult, width: int) 
     for key, reason in list(others.items())[:_UNDECIDED_SHOWN]:
         lines += wrap_to_width(f"undecided: {key or 'the register'}: {reason}", width)
     if len(others) > _UNDECIDED_SHOWN:
-        lines.append(f"undecided: {len(others) - _UNDECIDED_SHOWN} more keys")
+        lines.append(f"undecided: {_more_keys(len(others))}")
     if not operations.completed:
         lines.append("the history cannot be checked because no operation succeeded")
     if result.first_values:
         lines += _initial_value_lines(result.first_values, len(operations.by_key), width)
     return lines
+
+
+def _more_keys(total: int) -> str:
+    omitted = total - _UNDECIDED_SHOWN
+    return f"{omitted} more key{'s' * (omitted != 1)}"
 
 
 def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int, width: int) -> list[str]:
@@ -182,7 +187,7 @@ def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int,
             width,
         )
     if len(values_by_key) > _UNDECIDED_SHOWN:
-        lines.append(f"the same applies to {len(values_by_key) - _UNDECIDED_SHOWN} more keys")
+        lines.append(f"the same applies to {_more_keys(len(values_by_key))}")
     common = next(
         (
             value

@@ -109,7 +109,7 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 )
 @set_option
 @click.option("--gossip", "gossip_checks", is_flag=True, help="Check the gossip invariants, as `sim --gossip` does.")
-@click.option("--clients", default=0, help="Number of clients.  [default: sampled from the seed]")
+@click.option("--clients", default=0, help="Number of clients.  [default: random, derived from the seed]")
 @click.option("--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks.")
 @click.option(
     "--script", default="", metavar="FILE", help="Run timed faults such as 'at 1 crash leader'; - reads standard input."

@@ -51,8 +51,8 @@ _JOIN_HELP = (
 )
 
 EPILOG = """\
-A service processes a batch of work every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy and
-set the baseline. The incident then affects every batch until you mitigate it.
+A service processes a batch of requests every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy
+and set the baseline. The incident then affects every batch until you mitigate it.
 
 In a terminal you respond from the on-call console (or a text prompt, with --lines). To automate the response, use
 --script:
@@ -81,7 +81,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option(
     "--batches",
     type=click.IntRange(1, 100),
-    help="Maximum number of workload batches.  [default: 16, 24 or 30, depending on --level]",
+    help="Maximum drill length, in batches of requests.  [default: 16, 24 or 30, depending on --level]",
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option(
@@ -205,7 +205,7 @@ def _run_text_drill(
     checkpoint = options.checkpoint
     began_s = time.monotonic()
     title = "drill" if options.blind else spec.slug
-    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
+    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, workload batch limit {len(plan.batches)}")
     session = create_session(
         spec,
         plan,

@@ -66,7 +66,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     for exit_report in document["unexpected_exits"][:EXITS_SHOWN_MAX]:
         print_error(describe_unexpected_exit(exit_report), GOOD)
     if (more := document["totals"]["unexpected_exits"] - EXITS_SHOWN_MAX) > 0:
-        print_error(f"and {more} more unexpected exits", GOOD)
+        print_error(f"and {more} more unexpected exit{'s' * (more != 1)}", GOOD)
     if interrupted:
         return INTERRUPTED
     if verdict.reason:

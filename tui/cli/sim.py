@@ -63,7 +63,10 @@ _COUNTER_LABELS = {
     "disk_faults": ("disk fault", "disk faults"),
     "snapshots": ("snapshot", "snapshots"),
     # A leader also reports the committed membership when it is elected, so this counts more than changes.
-    "config_changes": ("membership report (on election or change)", "membership reports (on election or change)"),
+    "config_changes": (
+        "membership event (a leader election or membership change)",
+        "membership events (one per leader election or membership change)",
+    ),
     "truncations": ("log truncation", "log truncations"),
     "leader_changes": ("leader election", "leader elections"),
     "link_faults": ("link fault", "link faults"),
@@ -72,7 +75,7 @@ _COUNTER_LABELS = {
     "torn_writes": ("crash during a disk write", "crashes during a disk write"),
     "acked": ("acknowledged write", "acknowledged writes"),
     "reads": ("read", "reads"),
-    "unknown": ("unknown outcome", "unknown outcomes"),
+    "unknown": ("operation with an unknown outcome", "operations with an unknown outcome"),
     "retried": ("retry", "retries"),
 }
 
@@ -111,7 +114,7 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
     help="Run this script on every seed. Use '-' to read standard input.",
 )
 @click.option(
-    "--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks instead of conditions sampled per seed."
+    "--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks instead of random conditions per seed."
 )
 @click.option(
     "--break",
@@ -327,13 +330,13 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
         if later := v["later_violation"]:
             lines.append(f"  later in the script: {display_check(later['monitor'])} violated: {later['evidence']}")
         lines += _describe_conditions(v["conditions"])
-        faults = ("the script and " if v["script"] else "") + _format_count(v["repro_faults"], "sampled fault")
+        faults = ("the script and " if v["script"] else "") + _format_count(v["repro_faults"], "random fault")
         label = "minimized repro" if _is_minimized(v) else "repro"
         lines.append(f"  {label}: {v['repro'] or 'not written'} ({faults}, fails at step {v['repro_steps']})")
     if omitted := report["truncated"].get("violations"):
         lines.append(f"truncated: {omitted} of {report['violating_seeds']} failing seeds are not listed")
     if any(v["script"] and not v["conditions"]["calm"] for v in violations):
-        lines.append("to run the script without the sampled network and disk conditions, add --calm")
+        lines.append("to run the script without randomized network and disk conditions, add --calm")
     if any(map(_is_minimized, violations)):
         lines.append(
             "note: the failing step and details of a minimized repro can differ from those of the original run"
@@ -377,5 +380,5 @@ def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
         load += f"; gossip MTU {conditions['gossip_mtu_bytes']} bytes, tombstone grace {ms('tombstone_grace_us')}"
     return [
         f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}",
-        f"  sampled faults: {faults}",
+        f"  random faults: {faults}",
     ]

@@ -34,7 +34,7 @@ def draw_witness(witness: Witness, width: int = WIDTH) -> list[str]:
     omitted = len(witness.shown) - len(shown)
     lines = [*_draw_lanes(shown, width), "", *_operation_rows(shown, width)]
     if omitted:
-        lines += wrap_to_width(f"({omitted} earlier operations omitted; see --json)", width)
+        lines += wrap_to_width(f"({omitted} earlier operation{'s' * (omitted != 1)} omitted; see --json)", width)
     return lines
 
 

@@ -33,7 +33,7 @@ ACTIONS = (
         key_label="↑ J",
         group="target",
         label="Up",
-        description="Select the previous row. Except on lab screens, you can also press k.",
+        description="Select the previous row. You can also press k, except on lab screens.",
     ),
     Action(
         name="down",
@@ -108,7 +108,7 @@ ACTIONS = (
         key_label="y",
         group="tool",
         label="Copy",
-        description="Copy the selected row in full. A violation includes its records. A fault is copied as a command.",
+        description="Copy the selected row in full. Violations are copied with their evidence, and faults as commands.",
         keywords="copy a row to the clipboard",
     ),
     Action(

@@ -38,7 +38,7 @@ def _settings_applied(claim: claims.SettingsApplied) -> str:
     else:
         limits = f"threshold {claim.threshold:g}, acceptable pause {duration_text(claim.acceptable_pause_us)}"
     gossip = f"fanout {claim.fanout}, interval {duration_text(claim.interval_us)}"
-    return f"{claim.node} is retuned: detector {claim.detector}, {limits}, {gossip}"
+    return f"{claim.node} applies new settings: detector {claim.detector}, {limits}, {gossip}"
 
 
 @render.register
@@ -66,16 +66,16 @@ def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
     if claim.known == claim.newest:
         return f"{subject} and its latest heartbeat is still number {heartbeat}"
     newest = f"heartbeat {heartbeat}"
-    known = "none" if claim.known is None else str(claim.known[1])
+    known = "none" if claim.known is None else f"only up to heartbeat {claim.known[1]}"
     if claim.known is not None and claim.known[0] != generation:
         newest += f" of generation {generation}"
         known += f" of generation {claim.known[0]}"
     holders = (
         f"newer heartbeats have reached {nodes_text(claim.holders)}"
         if claim.holders
-        else "no other node has a newer one"
+        else "no other node has a newer heartbeat"
     )
-    return f"{subject} and is at {newest}, but {claim.node} has {known}; {holders}"
+    return f"{subject} and has reached {newest}, but {claim.node} has received {known}; {holders}"
 
 
 def endpoint_text(claim: claims.EndpointView) -> str:
@@ -127,7 +127,7 @@ def _rumour_learned(claim: claims.RumourLearned) -> str:
 
 @render.register
 def _rumour_relayed(claim: claims.RumourRelayed) -> str:
-    waited = "" if claim.waited_us is None else f", {duration_text(claim.waited_us)} after {claim.sender} had it"
+    waited = "" if claim.waited_us is None else f", {duration_text(claim.waited_us)} after {claim.sender} learned it"
     return f"{claim.node} learns the rumor {source_text(claim.sender, claim.message)}{waited}"
 
 

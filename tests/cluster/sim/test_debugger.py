@@ -293,7 +293,7 @@ def test_blame_names_all_injected_bugs() -> None:
     assert answer.text[0].endswith("serve_reads_locally and check_quorum cause the violation")
     assert answer.text[-2] == (
         "If the bugs are fixed before this step, the invariant holds (no stale reads). "
-        "If fixed after it, the violation still occurs."
+        "If the fix comes later, the violation still occurs."
     )
 
 

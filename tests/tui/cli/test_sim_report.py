@@ -25,7 +25,7 @@ def test_report_labels_counters_and_minimized_repros(tmp_path, capsys):
 
     violation.update(repro_steps=40, repro_faults=1)
     assert (
-        f"minimized repro: {violation['repro']} (the script and 1 sampled fault, fails at step 40)"
+        f"minimized repro: {violation['repro']} (the script and 1 random fault, fails at step 40)"
         in format_sweep_report(report)
     )
 
