@@ -126,7 +126,7 @@ def test_matched_message_is_forgotten_after_moving() -> None:
     won = election_wins(trace)[1]
     assert not any(turn.sender for turn in trace.turns_at(won.step + 1))
     for way in (f"to {won.step}", "step"):
-        with pytest.raises(UsageError, match=f"step {won.step + 1} delivers no message: .*step {won.step}, use 'back'"):
+        with pytest.raises(UsageError, match=f"step {won.step + 1} delivers no message: .*step {won.step}, run 'back'"):
             debugger_after(PARTITIONED, f"to role leader of {won.node}", "back", way, "drop")
 
 
@@ -335,7 +335,7 @@ def test_why_violation_suggests_blame_outside_its_reasons() -> None:
     ("line", "said"),
     [
         ("to 99999", "the run ends at step 3,0"),
-        ("back", "back 1 from step 0"),
+        ("back", "'back 1' at step 0"),
         ("to 1h", "the run ends at "),
         ("to violation", "no invariant is violated"),
         ("to crash", "no match for 'crash'"),
