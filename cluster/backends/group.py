@@ -1,7 +1,7 @@
 """The interface between the incident runner and a backend's servers, which keeps the runner independent of their kind.
 
-Each backend kind is a module that is listed in `KINDS` and implements the `Kind` protocol. Its `prepare` function
-returns a `Group`.
+A *kind* is a type of backend, such as "redis". Each has a module that is listed in `KINDS` and implements the `Kind`
+protocol. The module's `prepare` function returns a `Group`: the servers of that backend in one run.
 
 Invariants:
 - `prepare` starts no process and opens no socket. It writes configuration, or raises `EnvironmentFailed`.
@@ -49,7 +49,7 @@ class GroupSpec(msgspec.Struct, frozen=True):
         ports: Ports on 127.0.0.1. `ports[i]` is the main port of `names[i]`; any additional ports follow those.
         folder: A directory reserved for this backend.
         options: Options from the incident spec, with settings resolved. The backend applies `scale` to the timers.
-        registry: The URLs of another backend that these servers use for discovery.
+        registry: The URLs of another backend in which these servers look up a node to join (ring store only).
         clock: The path of the run's shared clock (see `run_clock`) if the run can be frozen, or else "".
     """
 
@@ -71,7 +71,7 @@ class Launch(msgspec.Struct, frozen=True):
 
 
 def pid_file(folder: Path, name: str) -> Path:
-    """Return the PID file of a server in a group with `peers`. Proxies use it to attribute connections."""
+    """Return the path of a server's PID file, from which a proxy between servers identifies the connecting one."""
     return folder / f"{name}.pid"
 
 

@@ -1,6 +1,6 @@
 """Debugger breakpoints, which stop a node before it handles a message or right after a step.
 
-The breakpoints wrap the inbox, so a node without any pays nothing for them.
+`BreakpointInbox` wraps the node's input queue (`Inbox`), so a node without breakpoints has no overhead.
 
 Invariants:
 - A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.

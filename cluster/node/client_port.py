@@ -1,4 +1,7 @@
-"""Key-value client sessions on the node's TCP port, with pipelined requests and out-of-order replies.
+"""Serves key-value clients on the node's TCP port, with pipelined requests and out-of-order replies.
+
+Each accepted request gets a *token*: a number that is unique within the node, and that routes its replies back to the
+right client connection (session).
 
 Invariants:
 - A rejected request gets the reply "fail", and has definitely had no effect.

@@ -4,9 +4,9 @@ Invariants:
 - EOF ends the process immediately, so no node outlives its supervisor.
 - Only the newest periodic state is queued. Replaced states are counted.
 - Events are queued in order, up to a limit. Further events are dropped, and `TelemetryLost` reports their number.
-- Events that only checkers read (commit and apply progress) are sent with the next urgent event or within
-  `EVIDENCE_US`, because one write per commit would cost as much as the client's reply. A killed node loses at most
-  that much of this evidence; client results are checked against the clients' own histories.
+- *Evidence* events (commit and apply progress, which only checkers read) are batched, because one write per commit
+  would cost as much as the client's reply. They are sent with the next other event, or within `EVIDENCE_US`.
+- A killed node loses at most `EVIDENCE_US` of evidence. Client results are checked against the clients' own histories.
 """
 
 from __future__ import annotations
@@ -113,7 +113,7 @@ class ControlLink(asyncio.Protocol):
             self._write(Batch(tuple(self._next_events())))
 
     def send_step_reports(self, body: bytes) -> None:
-        """Send encoded step reports immediately. Count them as missed if they are too large or the buffer is full."""
+        """Send a debugger trace batch now. Count it as missed if it is too large or the socket buffer is full."""
         if self._is_buffer_full or len(body) > _STEP_REPORTS_BYTES_MAX:
             self._step_reports_missed += 1
             return
@@ -121,7 +121,7 @@ class ControlLink(asyncio.Protocol):
         self._step_reports_missed = 0
 
     def report_breakpoint(self, hit: BreakpointReached) -> None:
-        """Report a breakpoint hit immediately, because the other nodes keep running until the supervisor knows."""
+        """Report a breakpoint hit immediately, because the other nodes run until the supervisor receives it."""
         self._write(hit)
 
     def _next_events(self) -> list[NodeEvent]:

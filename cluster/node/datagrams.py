@@ -1,6 +1,6 @@
 """Signed, best-effort gossip over UDP, on the same port number as the node's TCP listener.
 
-Invariant: a datagram that was not signed by this run, or is addressed to another node, is counted and dropped.
+Invariant: a datagram that is not signed with the run's secret, or is addressed to another node, is counted and dropped.
 """
 
 from __future__ import annotations

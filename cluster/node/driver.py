@@ -1,8 +1,11 @@
-"""Runs a replica on the event loop. Each step reads the clock, handles inputs, performs effects and arms the timer.
+"""Runs a node's `Replica` (its pure protocol state machines) on the event loop, in steps.
+
+Each step reads the clock, passes queued inputs to the replica, performs the *effects* that it returns (messages, disk
+writes, client replies and telemetry), and arms the timer.
 
 Invariants:
-- The clock is read first, so after a process pause the replica receives `Froze` before any queued input. A freeze of
-  the whole lab also stops the lab clock, so the replica sees no gap.
+- The clock is read first, so the replica is notified of a process pause (`Froze`) before it handles any queued input.
+  A freeze of the whole lab also stops the lab clock, so it does not count as a pause.
 - Inputs are handled before timers, so a heartbeat that has arrived prevents the election timeout.
 - Effects are performed only here, in the order in which the replica returned them.
 - A violated invariant ends the process before it sends anything else.
@@ -61,8 +64,10 @@ PROPOSALS_UNDER_LOAD = 8
 class Driver:
     """Connects a replica to its clock, transport, storage and telemetry.
 
-    Three clocks are involved. `at_us` is the machine clock (`true_us`). `now_us` is lab time, which stops while the lab
-    is frozen. `now` is the node's own time: lab time with injected skew and drift.
+    Three clocks are involved, and the name of a variable identifies its clock:
+    - `at_us` is the machine clock (`true_us`).
+    - `now_us` is lab time, which stops while the lab is frozen.
+    - `now` is the node's own time: lab time with injected skew and drift.
     """
 
     def __init__(
@@ -158,7 +163,7 @@ class Driver:
             self._heartbeat_log.tuning = Tuning.from_policy(policy)
 
     def record(self, sink: ReportSink | None, first_step_kind: str = RECORD) -> None:
-        """Start passing step reports to `sink`, or stop if it is None. Call this between steps.
+        """Start recording steps for the debugger and passing them to `sink`, or stop if it is None. Call between steps.
 
         Recording wraps the replica and the transport, and breakpoints wrap the inbox, so the step code is unaware of
         both. `first_step_kind` is `START` if the process has not run a step yet.
@@ -341,7 +346,7 @@ class Driver:
     # ---- the timer
 
     def _arm_timer(self, now_us: Micros, due: Micros) -> None:
-        """Arm the timer for the earliest of the replica's deadline (in node time), the shim's and the pause check."""
+        """Arm the timer for the earliest of `due` (in node time), the next delayed message and the next pause check."""
         wait_us = min(self._pause_detector.interval_us, self._clock.until(due, now_us))
         shim_due_us = self._shim.due_us()
         if shim_due_us is not None:

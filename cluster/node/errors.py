@@ -14,4 +14,4 @@ class PortUnavailable(FaultlineError):
 
 
 class SupervisorUnreachable(FaultlineError):
-    """The supervisor's control socket or clock page cannot be opened."""
+    """The supervisor's control socket or shared lab clock file cannot be opened."""

@@ -4,7 +4,8 @@ Invariants:
 - I/O callbacks only enqueue. No input is handled until the driver has read the clock.
 - When a queue is full, peer messages are dropped (Raft and gossip retransmit) and client requests are rejected. Both
   are counted.
-- Disk completions and watch cancellations are never dropped. Only the highest disk token is kept, and watches are few.
+- Disk completions and watch cancellations are never dropped. Both are still bounded: a completion replaces the previous
+  one, and watches are few.
 """
 
 from __future__ import annotations
@@ -75,7 +76,10 @@ class Inbox:
         self.overflowed += 1
 
     def add_watch_command(self, token: int, command: Acknowledge | Unwatch) -> None:
-        """Queue a watch command. If the queue is full an acknowledgement is dropped, and the watch ends as too slow."""
+        """Queue a client's `Acknowledge` or `Unwatch` for the watch with this request token.
+
+        If the queue is full, an acknowledgement is dropped, and the watch is later cancelled as too slow.
+        """
         if isinstance(command, Unwatch) or len(self._clients) < CLIENTS_MAX:
             self._clients.append(FromClient(token, command))
             self._wake()
@@ -103,12 +107,12 @@ class Inbox:
         self._wake()
 
     def mark_durable(self, token: int) -> None:
-        """Record that all writes up to `token` are durable. Tokens start at 1."""
+        """Record that all disk writes up to `token` (a write's sequence number, from 1) are durable."""
         self._durable_token = token
         self._wake()
 
     def take(self) -> list[ReplicaInput | NumberedOrder]:
-        """Remove and return the next step's inputs: disk, commands, peer messages, then one batch of requests."""
+        """Remove and return the next step's inputs: disk completion, commands, peer messages, then client requests."""
         inputs: list[ReplicaInput | NumberedOrder] = []
         if self._durable_token:
             inputs.append(Persisted(self._durable_token))

@@ -1,5 +1,8 @@
 """Accepts TCP connections, authenticates them with the run's secret, and turns them into peer or client sessions.
 
+In the handshake, the node sends a nonce, the other side responds with a `Proof` that it has the secret, and the node
+confirms with `Accepted`.
+
 Invariants:
 - Before authentication a connection may send one small frame, within two seconds. Then its session's limits apply.
 - Malformed, oversized, unauthenticated or excess input closes the connection, is counted, and has no other effect.
@@ -33,7 +36,7 @@ NONCE_BYTES: Final = 16
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """A node's name and epoch, with the addresses and the shared secret of its run."""
+    """A node's name and epoch (start number), with the addresses and the shared secret of its run."""
 
     node: NodeId
     epoch: int

@@ -1,10 +1,10 @@
-"""Replaces a damaged log with its readable part, on request, so that the node can start with less data.
+"""Replaces a damaged write-ahead log with its readable part (`--damaged`), so that the node can start with less data.
 
 Invariants:
 - The damaged files are kept under another name.
 - The new log is complete before the damaged one is moved away. After a crash between the two renames, `SegmentedLog`
   finishes the repair; otherwise the node would start with no state at all.
-- The node's last vote may be lost, so the new log starts in the term after the last one that is readable.
+- The new log starts one term after the last readable term, because the node's last vote may have been lost.
 """
 
 from __future__ import annotations

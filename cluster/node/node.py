@@ -279,7 +279,7 @@ class Node:
 
 
 def _open_lab_clock(spec: NodeSpec) -> LabClock:
-    """Open the clock page. Raises `SupervisorUnreachable`, because the supervisor provides the page."""
+    """Open the shared lab clock file. Raises `SupervisorUnreachable`, because the supervisor provides the file."""
     try:
         return LabClock(spec.clock_path)
     except OSError as error:

@@ -1,10 +1,13 @@
 """Records a node's steps and dropped messages for the debugger.
 
-The recorder wraps the replica, so a node that is not recording pays nothing for it.
+The recorder wraps the replica, so a node that is not recording has no overhead.
 
-A step is one call of `Replica.handle`. A report is the buffered record of a step (`Note`) or of a dropped message
-(`LossReport`). `Turn` is the decoded form of a step, which breakpoints match on. Each step has two times: the machine
-clock (`true_us`), and the node's own clock (`now`), which includes injected skew and drift.
+Here a *step* is one call of `Replica.handle`, which the debugger calls a turn. The recorder buffers one *report* per
+step (`Note`) and per dropped message (`LossReport`), and sends them to the supervisor in batches. While breakpoints are
+set, it also keeps recent steps as `Turn` objects to match them against.
+
+Each step has two timestamps: the machine clock (`true_us`), and the node's own clock (`now`), which includes injected
+skew and drift.
 
 Invariant: a step is reported before its messages are sent, so the report survives a kill right after the send.
 """

@@ -1,4 +1,4 @@
-"""Reads the usable part of a damaged log.
+"""Reads the usable part of a damaged write-ahead log, for `log_repair` and `disaster_recovery`.
 
 Invariants:
 - The directory is not modified, and must not be in use.

@@ -1,4 +1,4 @@
-"""Durable appends to the last segment of a log. All calls block.
+"""Durable appends to the newest segment (a preallocated file) of a write-ahead log. All calls block.
 
 Where the file system allows it, whole blocks are written with `O_DIRECT | O_DSYNC`, which takes one system call and
 half the CPU time. Elsewhere each append is a write and a sync.

@@ -1,5 +1,8 @@
 """Manages the files of one write-ahead log: recovery, appends, segment rollover and compaction. All calls block.
 
+The log is a sequence of preallocated files, called segments. A `Persist` is one write request from Raft, and a *torn
+write* is a last write that a crash left incomplete.
+
 Invariants:
 - A damaged log is rejected, with a hint on how to use its readable part.
 - A torn write is durably zeroed before anything is appended, so a stale record never follows a new one.

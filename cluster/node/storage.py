@@ -1,10 +1,14 @@
 """A node's write queue, with group commit and injected disk faults.
 
-The driver submits `Persist` requests, and gets a request's token back once it and all earlier ones are durable.
+The driver submits numbered write requests (`Persist`). It gets a request's number (its *token*) back once that request
+and all earlier ones are durable.
 
-While the disk is fast, the event loop writes at the end of each step, because a thread handoff costs more than the
-write. The storage thread writes instead for a while after a slow write (so that heartbeats continue), during a disk
-fault, for a new segment or snapshot, and on a loaded leader, whose followers can commit without its disk.
+Normally the event loop writes at the end of each step, because a thread handoff costs more than a fast write. The
+storage thread writes instead:
+- for a while after a slow write, so that heartbeats continue;
+- during an injected disk fault;
+- when the write needs a new segment file or contains a snapshot;
+- on a leader under load, whose followers can commit without its disk.
 
 Invariants:
 - Nothing is reported durable before it is on the device.

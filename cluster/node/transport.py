@@ -2,7 +2,7 @@
 
 Invariants:
 - A message's sender is the authenticated connection or the datagram's signer, never a field of the message.
-- Every incoming and outgoing message is subject to the fault shim.
+- Every incoming and outgoing message is subject to the injected network faults (see `fault_shim`).
 - A broadcast message is encoded once, and each peer gets one write per step.
 """
 

@@ -1,9 +1,10 @@
 """Starts the process that controls a lab (the supervisor) or an incident run (the runner).
 
-The process reads one request on standard input, and writes one response on standard output once it has started.
+The process reads one request (the spec of what to run) on standard input, and writes one response on standard output
+once it has started.
 
 Invariants:
-- The process has its own session. Ctrl-C reaches only the UI process, which then detaches in an orderly way.
+- The process has its own POSIX session. Ctrl-C reaches only the UI process, which then detaches in an orderly way.
 - A startup failure is reported in one line: the process's last error message, or a timeout.
 """
 

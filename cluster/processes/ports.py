@@ -2,9 +2,10 @@
 
 Invariants:
 - Blocks outside the ephemeral range are preferred, because any outgoing connection could take an ephemeral port
-  between the probe and the bind. If that range leaves no room (on some servers it is 1024 to 65535), every port of
-  the block is held: bound but not listening. Linux gives such a port to no outgoing connection, and still lets a
-  server listen on it if both sockets set SO_REUSEADDR.
+  between the probe and the bind.
+- If a block must be inside that range (on some servers it is 1024 to 65535), all its ports are kept bound without
+  listening. Linux gives such a port to no outgoing connection, but lets a server listen on it if both sockets set
+  SO_REUSEADDR.
 - Two labs never share a block, whichever users run them. Each keeps the first port of its block bound as a lock,
   which the kernel releases however the lab exits.
 """

@@ -1,4 +1,6 @@
-"""Starts a subprocess before its request is known, so that its imports overlap with those of this process.
+"""Starts a subprocess, such as the supervisor, early, so that its imports overlap with those of this process.
+
+The subprocess then waits for its job, which `cluster.processes.launch` later writes to its standard input.
 
 Invariants:
 - This module imports almost nothing, because it runs first at startup.
@@ -18,14 +20,14 @@ _waiting: dict[str, subprocess.Popen[bytes]] = {}
 
 
 def start(module: str) -> None:
-    """Start `python -m MODULE` for a later `take`. A failure is ignored here and raised by `take`."""
+    """Start `python -m MODULE` for a later `take`. Ignore a failure: `take` tries again, and raises if that fails."""
     with suppress(OSError):
         _waiting[module] = _start_module(module)
         atexit.register(_kill_unclaimed)
 
 
 def take(module: str) -> subprocess.Popen[bytes]:
-    """Return the prestarted process for `module`, or start one. The process waits for its request on stdin."""
+    """Return the prestarted process for `module`, or start one now. Raise `OSError` if it cannot be started."""
     return _waiting.pop(module, None) or _start_module(module)
 
 

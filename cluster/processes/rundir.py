@@ -1,6 +1,7 @@
-"""Run directories: one private, temporary directory per lab, with a path short enough for a Unix socket.
+"""Creates, finds and removes run directories: one private, temporary directory per lab, for its socket and logs.
 
-A *base* is the parent directory of a user's run directories, such as `/tmp/faultline-1000`.
+A *base* is the parent directory of a user's run directories, such as `/tmp/faultline-1000`. Its path must be short
+enough for a Unix socket.
 
 Invariants:
 - A run directory has mode 0700, belongs to the current user and is not a symlink. Access to it grants access to the

@@ -1,5 +1,8 @@
 """The zygote: a fork server that preloads modules once, then forks, signals and reaps all other processes.
 
+Its owner (see `cluster.processes.owner`) sends a `Request` over a socket, the *channel*, and receives a `Report` for
+each state change of a child.
+
 Invariants:
 - It has one thread and no event loop. Forking is therefore safe, and its children die with it (PR_SET_PDEATHSIG is
   tied to the parent thread).

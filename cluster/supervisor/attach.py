@@ -1,4 +1,7 @@
-"""The lab's attach server: the server side of `Session`, with a queue of unsent events for each client.
+"""Serves the clients that attach to a lab (dashboards and scripts): receives their commands and sends them events.
+
+This is the server side of `Session` in `cluster.session`. An attached client is either an *operator*, which can run
+commands, or a read-only *observer*. *Periodic* events are node states, operation counts and the supervisor's heartbeat.
 
 Invariants:
 - A slow client loses only periodic events, of which the newest of each kind is kept.
@@ -164,7 +167,7 @@ class AttachedClient:
             self._flush_by(self._flushed_at + delay_s)
 
     def offer_turns(self, batch: TraceBatch, frame: bytes) -> None:
-        """Queue a node's trace batch for a debugger. A busy client misses it; the next batch counts the misses."""
+        """Queue a node's trace batch for a debugger. If the connection is busy, drop it and report that in the next."""
         if not self._wants_trace or self._events_paused:
             return
         if self._connection.busy:
@@ -336,7 +339,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         return next(f"{requested}{n}" for n in range(2, ATTACHED_CLIENTS_MAX + 3) if f"{requested}{n}" not in taken)
 
     def handle_goodbye(self, client: AttachedClient, end: bool) -> None:
-        """Disconnect a departing client. If the lab ends as a result, keep the client until it has `LabClosed`."""
+        """Disconnect a departing client. If the lab ends as a result, keep it connected to receive `LabClosed`."""
         if not self._record_departure(client, end):
             self.detach(client)
             client.close()

@@ -1,12 +1,14 @@
 """Runs the checkers on a live lab: feeds them client histories and telemetry, and emits each check's status.
 
+A *history line* records the invocation or the completion of one client operation.
+
 Invariants:
 - Safety is checked from client histories and the invariant monitors, never from a node's own assessment.
 - History lines are sorted by timestamp before they are checked. Sockets are read in any order, and an effect must
   not be seen before its cause.
 - A check that cannot be decided is `unknown`, with a reason. Discarding state never turns it back to `ok`.
-- Memory is bounded. A key that all clients have abandoned is checked to the end, including operations with an
-  unknown outcome, and then forgotten. A late operation on it makes the check `unknown`.
+- Memory is bounded. Clients regularly move on to new keys. Once an old key is out of use, its history is checked to the
+  end, including operations with an unknown outcome, and discarded. A later operation on it makes the check `unknown`.
 """
 
 from __future__ import annotations
@@ -87,7 +89,7 @@ class LiveCheckers:
         self._latencies += history.latencies_us[: max(0, _LATENCIES_MAX - len(self._latencies))]
 
     def record_write(self, at_us: Micros) -> None:
-        """Report an acknowledged write, from the workload or from a `put` command, to the open expectations."""
+        """Pass the time of an acknowledged write (workload or `put`) to the pending `expect` commands."""
         for listener in self.write_listeners:
             listener(at_us)
 
@@ -141,7 +143,7 @@ class LiveCheckers:
     def tick(self, now: Micros, read_us: Micros | None = None) -> None:
         """Check the lines that have waited long enough, and emit the statuses that changed.
 
-        `read_us` is the result of `all_sockets_read`.
+        `read_us` is the time up to which all sockets have been read (see `all_sockets_read`). It defaults to `now`.
         """
         until_us = (now if read_us is None else read_us) - _HOLD_BACK_US
         while self._queued_lines and self._queued_lines[0][3] <= until_us:
@@ -205,7 +207,7 @@ class LiveCheckers:
     def _set_status(
         self, check: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
     ) -> None:
-        """Emit `LightChanged` if the status differs from the last one emitted."""
+        """Emit the check's status, as a `LightChanged` event, if it differs from the last one emitted."""
         before = self._statuses.get(check)
         if before is not None and before[:2] == (state, evidence) and before[2] == checked:
             return

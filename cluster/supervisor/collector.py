@@ -1,4 +1,4 @@
-"""The control socket: accepts nodes, workload clients and attached clients, and validates the nodes' events.
+"""Serves the supervisor's control socket: accepts nodes, workload clients and UI clients, and validates node events.
 
 Invariants:
 - A node may report only about itself, and only while it is the newest process of its name.

@@ -1,4 +1,6 @@
-"""Persists a lab's commit index next to the nodes' logs, to detect data loss that affects every log equally.
+"""Saves a lab's commit index in its data directory, so that the next lab on that data can detect lost entries.
+
+Comparing the nodes' logs with each other cannot reveal a loss that affects all of them equally.
 
 Invariants:
 - The stored entry was committed when it was written. The logs may hold later commits.

@@ -1,4 +1,4 @@
-"""A persistent data directory (`--data`): its lock, its list of nodes and its initial voters.
+"""Manages a persistent data directory (`--data`): its lock, and `group.json`, which lists nodes and initial voters.
 
 Invariants:
 - The initial voters never change. They precede the first log entry, so no node stores them. With different initial
@@ -127,7 +127,7 @@ def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) 
 
 
 def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
-    """Lock a data directory until `stack` closes. Return an epoch above that of every earlier process on it."""
+    """Lock a data directory until `stack` closes. Return an epoch (start number) above all those used on it before."""
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         lock_fd = os.open(path / "opened", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)

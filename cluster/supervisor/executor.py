@@ -1,7 +1,7 @@
 """Executes operator commands against a live lab, with one handler per verb.
 
 Invariants:
-- Roles such as `leader` are resolved here, against the lab's state at the moment the command runs.
+- Targets that name a role, such as `leader`, are resolved to nodes here, at the moment the command runs.
 - Every command line, even a rejected one, produces exactly one `CommandDone` event, which all clients receive.
 - A slow command (`put`, `reset`, a request to the leader) never delays the next one.
 """
@@ -281,7 +281,7 @@ class CommandExecutor:
         return self._leader_requests.execute(change)
 
     def _check_can_wait(self) -> None:
-        """Raise `UsageError` if the lab is frozen or too many commands are pending."""
+        """Check that a slow command may start. Raise `UsageError` if the lab is frozen or too many are pending."""
         self._check_not_frozen()
         if len(self._pending_commands) >= _PENDING_COMMANDS_MAX:
             raise UsageError(f"too many pending commands (maximum {_PENDING_COMMANDS_MAX}): wait for one to finish")

@@ -1,6 +1,7 @@
 """Applies a lab's fault leases to its processes and network, and expires them.
 
-A lease is the record of one active fault: its ID, targets and deadline.
+A *lease* is the record of one active fault: its ID, targets and deadline. The *fault plan* combines all link, clock and
+disk faults, and is sent to the nodes, which apply it themselves.
 
 Invariant: after every change to the leases, `reconcile` derives the state of the processes and the fault plan from
 *all* active leases. Overlapping faults therefore need no undo logic of their own.

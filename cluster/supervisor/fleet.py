@@ -1,4 +1,4 @@
-"""The processes of one lab: reconciles the desired state of each (running, paused) with its actual state.
+"""Starts, pauses, resumes and kills the processes of one lab, so that each matches its desired state.
 
 A member is a node or a workload client. Its processes are forked by the zygote (see `cluster.processes.zygote`).
 

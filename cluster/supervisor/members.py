@@ -1,4 +1,7 @@
-"""The nodes and workload clients of a lab: their addresses, launch parameters and data directories."""
+"""Configures the nodes and workload clients of a lab: their addresses, launch parameters and data directories.
+
+`fleet` starts and signals their processes.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ class LabLocation(msgspec.Struct, frozen=True):
 
     Attributes:
         run: The name of the run directory.
-        first_epoch: An epoch that no earlier process on the same data has reached.
+        first_epoch: An epoch (start number) that no earlier process on the same data has reached.
         clock_path: The file that shares lab time with other processes. Empty if only this process needs it.
     """
 
@@ -49,7 +52,7 @@ class Members:
     Attributes:
         ports: The port of every node in the lab, including nodes outside the Raft membership.
         voters: The initial voters.
-        policy: The policy for processes that start from now on. `Tuner` keeps it up to date.
+        policy: The protocol settings for processes that start from now on. `Tuner` keeps them up to date.
     """
 
     def __init__(

@@ -1,4 +1,7 @@
-"""The control connections of the nodes, and the settings that every node must have.
+"""The supervisor's connections to its nodes, which carry commands and settings to them and telemetry back.
+
+The settings are the fault plan (the active link, clock and disk faults), protocol settings, membership, step recording
+and breakpoints.
 
 Invariants:
 - A node that connects late receives the current settings.
@@ -172,7 +175,7 @@ class ConnectedNodes:
         self._broadcast(SetTuning(policy.gossip, policy.detect, settings))
 
     def set_start_policy(self, policy: Policy) -> None:
-        """Set the tunable settings for nodes that connect from now on. Their specs may predate a tuning."""
+        """Set the tunable settings to send to each node that connects, whose launch may predate a `tune`."""
         self._start_policy = policy
 
     def set_members(self, members: MembersChanged) -> None:

@@ -2,8 +2,8 @@
 
 Invariants:
 - The zygote is forked before this process has an event loop or a thread.
-- Until an operator attaches, the lab runs only as long as the pipe from the UI process is open. After that, it runs
-  as long as an operator is attached, unless it is kept (`--keep`).
+- Until an operator (an attached client that can run commands) attaches, the lab ends if the UI process exits. After
+  that, it ends when the last operator leaves, unless it is kept (`--keep`).
 - The lab is shut down in one place, `_serve`. Other code only requests the shutdown.
 - On any exit, the run directory is removed and no child process remains.
 """
@@ -281,7 +281,7 @@ class _LabEnded(Exception):
 
 
 def _end_unless_kept(lab: Lab, end: Callable[[str], None], requested: bool) -> bool:
-    """End the lab if an operator requested it, or if the last one left and it is not kept. Return whether it ends."""
+    """End the lab on an operator's request, or when the last one leaves without `--keep`. Return whether it ends."""
     if not requested and lab.kept:
         return False
     end("the operator ended the lab" if requested else "the last operator detached")

@@ -1,4 +1,6 @@
-"""Timing profiles, and what a `LabSpec` implies: its validity, nodes, voters and policy.
+"""Validates a `LabSpec` (the options of a lab), and derives its nodes, voters and `Policy` (protocol settings).
+
+A *profile* is a named set of protocol timings, such as the heartbeat interval and the election timeout.
 
 Invariants:
 - An election timeout is at least ten round trips, and at least three heartbeat intervals.
@@ -89,7 +91,7 @@ def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
 
 
 def policy_of(spec: LabSpec) -> Policy:
-    """Return the policy for all processes: the profile, adjusted for the cluster size, with `--set` and the bugs."""
+    """Return the lab's protocol settings: the profile adjusted for cluster size, plus `--set` and injected bugs."""
     policy = spec.policy or _slowed_for_many_nodes(PROFILES[spec.profile], spec.nodes)
     return with_bugs(with_tuning(policy, spec.tuning), spec.mistakes)
 

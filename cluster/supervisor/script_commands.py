@@ -1,7 +1,10 @@
 """Runs the `every` and `expect` commands of a live lab.
 
+`every` repeats another command at an interval. `expect` checks a condition on the cluster within a time window.
+
 Invariants:
-- An `every` command is a fault lease: it has an id, can be healed and undone, and is suspended during a freeze.
+- An `every` command is tracked like a fault, by a lease: it has an ID, can be healed and undone, and is suspended
+  during a freeze.
 - A missed expectation sets the check `expectations` to violated for the rest of the run.
 """
 
@@ -52,7 +55,7 @@ class Expectations:
     def start(self, expect: Expect, roster: Roster, repetition: str) -> Awaitable[CommandResult]:
         """Start checking now, and return an awaitable for the result.
 
-        `repetition` is the client name of the `every` that submitted the command, or "".
+        `repetition` is the name under which an `every` submitted this command, or "" if it is not repeated.
         """
         expectation = _OpenExpectation(self._event_hub, expect, roster, repetition)
         self._open.append(expectation)
@@ -65,7 +68,10 @@ class Expectations:
             expectation.conclude_if_over()
 
     def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
-        """Cancel the expectations of ending repetitions, whose windows would extend into the healed cluster."""
+        """Cancel the pending expectations of the `every` commands in `ended`, or of all of them with `everything`.
+
+        Their time windows would otherwise extend past the heal.
+        """
         names = {repetition_client_name(lease.id) for lease in ended}
         for expectation in self._open:
             if expectation.repetition and (everything or expectation.repetition in names):
@@ -118,7 +124,7 @@ class _OpenExpectation:
         )
 
     async def _wait_for_writes(self) -> None:
-        """Evaluate only up to the time when all sockets were read, so that a busy supervisor is not seen as a gap."""
+        """Poll `expect writes`, only up to the time when all sockets were read, so that unread writes are not a gap."""
         while True:
             read_us = await all_sockets_read()
             left_us = self.check.deadline_us - read_us

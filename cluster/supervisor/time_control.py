@@ -17,7 +17,7 @@ class TimeControl:
     """Controls lab time.
 
     Attributes:
-        freeze_at: The event at which the lab will freeze, as given to the `to` command. Empty if there is none.
+        freeze_at: The argument of a pending `to` command, which freezes the lab at the next leader election, or "".
     """
 
     def __init__(
@@ -39,7 +39,7 @@ class TimeControl:
         self._drop_at: tuple[NodeId, ...] = ()
 
     def freeze(self) -> None:
-        """Stop the clock and then all processes, so that no process can observe the freeze afterwards."""
+        """Stop the lab clock and then all processes, so that they see no time pass when they resume."""
         self.freeze_at = ""
         at_us = now_us()
         self._clock.set_speed(0, at_us)
@@ -52,12 +52,12 @@ class TimeControl:
             self.freeze()
 
     def handle_event(self, event: Event) -> None:
-        """Freeze the lab if this is the event that `freeze_at` waits for."""
+        """Freeze the lab if `freeze_at` is set and the event reports a new leader."""
         if self.freeze_at and isinstance(event, RoleTaken) and event.role == Role.LEADER:
             self.freeze()
 
     def resume(self, freeze_at: str = "") -> None:
-        """Resume every process that no fault pauses. With `freeze_at`, freeze again at that event."""
+        """Resume every process that no fault pauses. With `freeze_at`, freeze again when a leader is elected."""
         self.freeze_at = freeze_at
         if self._leases.frozen:
             self.resume_clock()

@@ -1,7 +1,9 @@
 """Applies `tune` and `set` to a live lab, and reverts tunings for `undo` and `reset`.
 
-A lab has two policies. The *running* policy is what `tune` shows and changes. The *start* policy is what a node gets
-when it starts; it also contains the changes made with `set`. Both are derived by applying a list of edits in order.
+`tune` changes gossip and failure detector settings on running nodes. `set` changes a setting only for nodes that start
+later. Each use of either is an *edit*, and applying the edits in order gives two policies (sets of protocol settings):
+- The *running* policy has only the `tune` edits. It is what `tune` shows.
+- The *start* policy has all edits. It is what a node gets when it starts.
 
 Invariants:
 - `tune` changes only the fields that it names, so a node keeps the other values that it started with.

@@ -1,6 +1,7 @@
 """Tracks a client's acknowledged writes, so that they can be verified after a heal.
 
-A slot is a key with one writer and increasing numbers, so its last acknowledged number covers all earlier ones.
+A *slot* is a key to which only this client writes, always with a higher number than before. If a slot later holds less
+than its last acknowledged number, an acknowledged write was lost.
 """
 
 from __future__ import annotations
@@ -31,5 +32,5 @@ class AcknowledgedWrites:
         return copy
 
     def compare(self, items: Iterable[tuple[str, str]]) -> AckedCount:
-        """Count the losses given the items of a linearizable scan. A non-numeric value counts as missing."""
+        """Count the lost writes, given the (key, value) pairs of a linearizable scan. A non-number counts as lost."""
         return count_acked(self._acked, {key: int(value) for key, value in items if value.isdecimal()})

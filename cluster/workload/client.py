@@ -1,5 +1,7 @@
 """A workload client: runs one operation at a time at a target rate, and reports its history to the supervisor.
 
+The history uses Jepsen's record kinds: `invoke`, followed by `ok`, `fail` (no effect) or `info` (unknown outcome).
+
 Invariants:
 - The schedule does not slow down with the cluster. Operations that could not start in time are skipped, not queued.
 - After an operation with an unknown outcome, the client continues under a new process number in the history, because

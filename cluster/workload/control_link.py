@@ -1,8 +1,8 @@
 """A workload client's control connection: it receives supervisor messages and sends the history.
 
 Invariants:
-- An `invoke` record reaches the kernel (`drain`) before its operation is sent. Once the checker has read all sockets,
-  it therefore has the invocation behind every effect.
+- An operation's `invoke` record is written to this socket (see `drain`) before the operation is sent to a node. Once
+  the supervisor has read all sockets, it therefore has the invocation of every write whose effect a client has seen.
 - EOF ends the process at once, so that no client outlives its supervisor.
 """
 

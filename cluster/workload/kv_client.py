@@ -1,8 +1,10 @@
 """The high-level key-value client: safely retried writes, renewed leases, and watches that survive a failover.
 
+A write that may be retried is sent in a *session*, which lets the store recognize a duplicate and apply it only once.
+
 Invariants:
-- "ok" and "fail" are definite outcomes. Once an attempt of a write has had an unknown outcome, only a response from
-  the store itself can make the write's outcome definite.
+- "ok" and "fail" are definite outcomes. After an attempt with an unknown outcome, a write stays "unknown" unless a
+  retry gets its result from the replicated store. One node's rejection of a retry is not enough.
 - A lease's TTL counts from when its last renewal was *sent*, so the holder stops before the store expires it.
 - A watch yields every change once and in order, across nodes, or raises an error with the reason.
 """
@@ -47,7 +49,7 @@ class LeaseLost(Exception):
 
 
 class KeyValueClient:
-    """A client over one router. Writes may be concurrent, and share a session if `policy` allows retries."""
+    """A client that sends through `router`. Concurrent writes share one session if `policy` allows retries."""
 
     def __init__(self, router: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
         self._router = router

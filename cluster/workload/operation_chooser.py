@@ -4,8 +4,8 @@ Hot keys exercise linearizability. Slots are keys that belong to one client, and
 
 Invariants:
 - The generator is pure: time and the RNG are arguments. No value is written twice.
-- All clients rotate hot keys together, after about 200 operations per key. Indeterminate operations stay pending in the
-  checker forever, and must not accumulate on one key.
+- All clients switch to new hot keys together, after about 200 operations per key. Operations with an unknown outcome
+  stay pending in the checker forever, and must not accumulate on one key.
 - A slot has one writer and an increasing number, so finding an older number proves a lost write.
 """
 
@@ -93,7 +93,7 @@ class OperationChooser:
 
 
 def key_generation(now: Micros, total_rate: float) -> int:
-    """Return the second at which the current hot keys came into use. Clients share a clock, so they agree."""
+    """Return the ID of the current set of hot keys: the second at which it came into use. All clients agree on it."""
     length_s = 1
     while length_s < LONGEST_ERA_S and length_s * total_rate < HOT_KEYS * OPERATIONS_PER_KEY:
         length_s *= 2

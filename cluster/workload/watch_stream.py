@@ -20,7 +20,10 @@ _WAITING_MAX = CREDIT + 3
 
 
 class WatchStream:
-    """An async iterator of replies with `Changes`, the first of which is empty. `end` is set to the final reply."""
+    """An async iterator of replies that each carry a batch of `Changes`.
+
+    The first batch is empty, and confirms the watch. Once iteration stops, `end` holds the final reply.
+    """
 
     def __init__(self, request_id: int, send: Callable[[Operation], None]) -> None:
         self.end: Reply | None = None

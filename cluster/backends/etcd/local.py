@@ -181,7 +181,10 @@ class EtcdGroup(Group):
 
 
 def heartbeat_interval_ms(spec: GroupSpec) -> int:
-    """Return the scaled heartbeat interval in milliseconds, capped so that etcd allows the spec's lease TTL."""
+    """Return the scaled heartbeat interval in milliseconds.
+
+    etcd derives its minimum lease TTL from this interval, so it is lowered if the incident needs shorter leases.
+    """
     interval_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:
         interval_ms = min(interval_ms, lease / _LEASE_ELECTION_TIMEOUTS / _ELECTION_HEARTBEATS)

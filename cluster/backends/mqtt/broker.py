@@ -1,5 +1,7 @@
 """Patches amqtt's broker to meet the session guarantees of MQTT 3.1.1. Only the broker process imports this module.
 
+A *persistent* session keeps a client's subscriptions and messages while it is offline. A *clean* session does not.
+
 amqtt 0.12.1 has these defects:
 - It discards an unacknowledged message (in a `finally`) when the subscriber disconnects, or after five seconds.
 - It delivers queued messages as retained ones, and serves no SUBSCRIBE until all of them are acknowledged.
@@ -10,7 +12,8 @@ Invariants:
 - When a persistent session reconnects, unacknowledged messages are resent with DUP set, before any queued messages
   [MQTT-4.4.0-1].
 - A pending acknowledgement blocks only its own message.
-- A session is connected as long as its newest connection is. A clean session ends with it [MQTT-3.1.2-6].
+- A session counts as connected while its newest connection is open. A clean session ends when that connection closes
+  [MQTT-3.1.2-6].
 - Clients must present the run's password.
 """
 

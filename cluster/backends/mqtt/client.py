@@ -1,4 +1,6 @@
-"""An MQTT client built on aiomqtt. Import it only in processes that need it.
+"""The MQTT client of an incident's processes, built on aiomqtt. Import it only in processes that need it.
+
+QoS (quality of service) 0, 1 and 2 mean delivery at most once, at least once and exactly once.
 
 Invariants:
 - `publish` returns after the full acknowledgement flow of its QoS level. QoS 0 has none.

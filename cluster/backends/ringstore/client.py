@@ -39,7 +39,7 @@ class StoreClient:
         return tuple(self._node_addresses)
 
     async def request(self, node: str, request: Request, timeout_us: Micros) -> Reply:
-        """Send a request to the coordinator `node`. The timeout includes connecting; failures are returned."""
+        """Send a request to the coordinator `node`. Errors are returned as replies. The timeout includes connecting."""
         sent = False
         try:
             async with asyncio.timeout(timeout_us / 1e6):

@@ -3,7 +3,8 @@
 Node IDs equal process names, so that logs match the UI.
 
 Invariants:
-- At first start, a node is ready once a read at level ALL succeeds, so that writes at any level find their replicas.
+- At first start, a node is ready once a read at consistency level ALL succeeds through it, which shows that it can
+  reach every replica of the key.
 - A link fault is in effect once every running node has confirmed the fault plan.
 """
 
@@ -128,7 +129,7 @@ class StoreGroup(Group):
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
     async def wait_ready(self, name: str) -> None:
-        """Wait until a read through this node succeeds: at level ALL, or ONE after a restart, as peers may be down."""
+        """Wait until a read through this node succeeds at level ALL. After a restart use ONE, as peers may be down."""
         while name not in self._plan_versions:
             await self._state_changed.wait()
         client = StoreClient(self.urls, f"wait.{name}")

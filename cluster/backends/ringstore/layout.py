@@ -21,8 +21,9 @@ class Layout(msgspec.Struct, frozen=True):
     """The topology of a ring store.
 
     Attributes:
-        seeds: The seed nodes. None means that nodes rely on the ring they know; () means that a registry names them.
-        delayed_nodes: The nodes whose restart is delayed, according to the policy field `order`.
+        seeds: The seed nodes. None means that a restarted node needs no seed and uses its stored ring. An empty tuple
+            means that it looks the seed up in a key-value store (see `registry`).
+        delayed_nodes: The nodes that restart after the others, according to the spec's `policy.order`.
     """
 
     ring: dict[NodeId, Member]

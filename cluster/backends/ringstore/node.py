@@ -1,9 +1,11 @@
 """Drives a `RingStoreNode` state machine with real sockets, timers and storage, one step at a time.
 
 Invariants:
-- Each step handles, in order: a detected freeze, connection input, one datagram, timers, and the remaining datagrams.
-  After a freeze, waiting client requests are therefore handled before any gossip that reports this node as down.
-- Effects are performed in order. A step's disk writes are committed together at its end.
+- Each step handles, in order: a detected process pause, TCP input (peer messages and client requests), one gossip
+  datagram, timers, and the remaining datagrams. After a pause, waiting client requests are therefore handled before any
+  gossip that reports this node as down.
+- The state machine's effects (messages, replies and disk writes) are performed in order. A step's disk writes are
+  committed together at its end.
 """
 
 from __future__ import annotations
@@ -98,7 +100,7 @@ class LiveNode:
         self._node.store.retune(policy)
 
     def on_seed_discovered(self, seed: NodeId) -> None:
-        """Queue a seed that the registry reported."""
+        """Queue a seed (a node to join the ring through) that was found by `registry.follow_seed_registry`."""
         self._waiting_inputs.append(SeedsDiscovered((seed,)))
         self.wake()
 

@@ -2,7 +2,7 @@
 
 Invariants:
 - The process exits immediately when its control connection to the runner closes.
-- A node that gives up on its seeds exits with `EXIT_NO_SEEDS`, and may be restarted.
+- A node that gives up on reaching a seed (a node to join through) exits with `EXIT_NO_SEEDS`, and may be restarted.
 """
 
 from __future__ import annotations

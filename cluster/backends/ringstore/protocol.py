@@ -31,6 +31,7 @@ class StoreSpec(msgspec.Struct, frozen=True):
     Attributes:
         incarnation: The incarnation number, which increases with every start.
         ports: The port of every node, on 127.0.0.1.
+        seed: The random seed. It is unrelated to `seeds`.
         seeds: The nodes to reach before serving. () means that `registry` names them; None means no seeds are needed.
         start_delay_us: The delay between the start of the process and the start of the node.
     """

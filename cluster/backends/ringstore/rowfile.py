@@ -2,7 +2,7 @@
 
 Invariants:
 - Each `write` is one transaction, and is durable when it returns.
-- Cells merge by the same last-write-wins rule as in memory, so the order of writes does not matter.
+- Cells (timestamped column values) merge by last-write-wins, as in memory, so the order of writes does not matter.
 """
 
 from __future__ import annotations
