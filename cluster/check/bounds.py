@@ -13,11 +13,12 @@ class Bounds(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         keys_max: The keys that are checked at one time.
         retired_keys_max: The idle keys whose value is remembered, in case they are used again.
-        buffered_records_max: The records per key that wait for a pending read or for the end of a burst (see `burst`).
+        buffered_records_max: The history records per key that wait to be checked, because a read is pending or a
+            highly concurrent section (see `burst`) has not ended.
         read_timeout_us: A read that is pending for longer is considered lost. If it still returns, the key's result
             is unknown.
-        approximate: Whether to drop configurations (see `register`) that differ only in their indeterminate
-            operations. This is faster, but can turn a violation into an unknown result.
+        approximate: Whether to drop possible linearizations that differ only in their indeterminate operations (see
+            `register`). This is faster, but can turn a violation into an unknown result.
     """
 
     keys_max: int = 20_000

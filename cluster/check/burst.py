@@ -1,8 +1,9 @@
 """Searches for one linearization of a *burst*: a highly concurrent section of a register's history.
 
-The online checker normally tracks every configuration that a history allows (see `register`). When many
-compare-and-sets overlap, that is infeasible, but finding one linearization is usually easy. This module supplies the
-register's state graph and heuristics for `search` (Wing & Gong 1993, with Lowe's memoization).
+The online checker (`linearizability`) normally tracks every *configuration*, that is, every way in which the history
+so far can be linearized (see `register`). When many compare-and-sets overlap, that is infeasible, but finding one
+linearization is usually easy. This module supplies the register's state graph and heuristics for `search` (Wing & Gong
+1993, with Lowe's memoization).
 
 A search that reaches its step limit raises `SearchLimitExceeded`, and never produces a verdict.
 """

@@ -35,8 +35,8 @@ class Excerpt(msgspec.Struct, frozen=True):
     """A part of one key's history.
 
     Attributes:
-        starts: The possible initial values, or None for any value.
-        left_out: The number of older indeterminate writes that were omitted because nothing here observes them.
+        initial_values: The possible initial values, or None for any value.
+        omitted: The number of older indeterminate writes that were left out because nothing here observes them.
     """
 
     operations: tuple[Operation, ...]
@@ -100,7 +100,10 @@ def may_have_produced(operation: Operation, values: set[State]) -> bool:
 
 
 def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]:
-    """Return the candidate initial states: `UNSEEN` for all unobserved values, and absent only if it was observed."""
+    """Return the candidate initial states of an excerpt whose initial value is unknown.
+
+    They are the values that its operations may have observed initially, and `UNSEEN`, which represents all others.
+    """
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
     return (UNSEEN, *infer_initial_values(operations, is_excerpt=True)[not absent :])
 

@@ -2,7 +2,7 @@
 
 Each key goes through up to three algorithms:
 1. `distinct_values` accepts a register without repeated writes in a single pass.
-2. `register_checker` tracks all configurations of a register, which is fast at moderate concurrency.
+2. `register_checker` tracks all possible linearizations of a register, which is fast at moderate concurrency.
 3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for step 2.
 
 Without a stated initial value, a key is violated only if no candidate from `initial_values` makes it linearizable.
@@ -242,7 +242,10 @@ class KeyChecker:
         return positions[find_shortest_failing_prefix(min(reach, len(positions)), is_linearizable_prefix) - 1]
 
     def _first_violation_near(self, reached: int, positions: Sequence[int]) -> int:
-        """Return the first of `positions` at which an excerpt around `reached` proves a violation, or 0."""
+        """Return the first of `positions` at which an excerpt around `reached` proves a violation, or 0.
+
+        An excerpt is a short part of the history that is cheap to check (see `excerpt`).
+        """
         at = bisect_left(self.operations, reached, key=lambda o: o.invoked_at)
         nearby, skipped = drop_older_operations(self.operations[: at + _POSITIONS_MAX], at)
         initial_values = None if skipped else self.initial_values

@@ -1,4 +1,4 @@
-"""Parses a stated initial value, and infers candidates when none is stated.
+"""Determines the value that a key held before its history began: parses a stated value, or infers candidates.
 
 An unstated initial value is modelled as one write of an unknown value before the history starts.
 

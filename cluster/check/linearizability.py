@@ -3,6 +3,9 @@
 "Online" means that it checks the history while a lab or a simulation produces it. `LiveChecker` is the entry point.
 Keys start absent (None). `fail` means that the operation had no effect, and an `ok` compare-and-set swapped the value.
 
+For each key, the checker tracks every *configuration*: every way in which the history so far can be linearized (see
+`register`). If there are too many, the key enters *burst mode*, which searches for just one (see `burst`).
+
 Invariants:
 - A violation names the first completion that cannot be linearized, with the shortest prefix of its key as the witness.
 - Reaching a limit makes that key unknown, never a guess. Other keys are unaffected.
@@ -118,13 +121,13 @@ class KeyHistory:
         return self._advance_burst(final=False)
 
     def forget(self, process: int) -> None:
-        """Drop the optional operation of `process`. No later operation may depend on whether it took effect."""
+        """Drop the failed or indeterminate operation of `process`. No later operation may depend on its effect."""
         if not self.in_burst:
             self.pending.pop(process, None)
             self.configurations.forget(process)
 
     def is_equivalent(self, other: KeyHistory) -> bool:
-        """Return whether both allow the same continuations. Both must have processed the same records."""
+        """Return whether this key and `other` accept the same future records. Both must have had the same input."""
         return not (self.in_burst or other.in_burst) and self.configurations.same_as(other.configurations)
 
     def advance(self, now: Micros, final: bool = False) -> Violation | None:

@@ -1,8 +1,8 @@
 """The sequential model of one key: the effect of a read, write, compare-and-set or append on the key's state.
 
 States and values are canonical EDN text (`formats.edn.edn_text`), or None for absent, so that 1 and "1" differ. An
-append extends a string or adds an element to a list; the key's values determine which. For a key with appends, absent,
-"" and [] are the same state.
+append extends a string or adds an element to a list; the key's values determine which. The text that one append adds is
+a *piece*. For a key with appends, absent, "" and [] are the same state.
 """
 
 from __future__ import annotations

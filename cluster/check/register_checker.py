@@ -1,7 +1,7 @@
-"""Runs the online algorithm (`linearizability`) over the complete history of one register.
+"""Checks the complete history of one register for `history_checker`, with the online algorithm (`linearizability`).
 
 Each candidate initial value gets its own *run* of that algorithm. Runs are merged once they allow the same
-configurations (see `register`), so the candidates cost nothing after the first write.
+linearizations (the configurations of `register`), so the candidates cost nothing after the first write.
 
 A failed or indeterminate mutation matters only until its value is last observed. It is dropped at that point, or
 skipped if it is never observed, so the cost per operation does not grow with the length of the history.

@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 
 class LabClock:
-    """A read-only view of the clock page at `path`. The constructor raises `OSError`."""
+    """A read-only view of the clock page at `path`, or machine time if `path` is empty. Opening raises `OSError`."""
 
     def __init__(self, path: str = "") -> None:
         self._words = memoryview(_map_page(path, mmap.ACCESS_READ) if path else _first_page()).cast("q")

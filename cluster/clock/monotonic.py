@@ -1,4 +1,7 @@
-"""The machine's monotonic clock, shared by all lab processes. Pure code uses `cluster.core.clock` instead."""
+"""The machine's monotonic clock, which has the same value in every process and never stops.
+
+It keeps running during a freeze; `lab_clock` is the clock that stops. Pure code uses `cluster.core.clock` instead.
+"""
 
 from __future__ import annotations
 

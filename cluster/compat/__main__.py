@@ -45,7 +45,7 @@ def render_index() -> str:
 
 
 def _resolve_current(key: str) -> Any:
-    """Return the current class or function, not its adapter."""
+    """Return the current class or function for a table key, bypassing any adapter (see `resolver`)."""
     found = resolve_name(key)
     while hasattr(found, "__current__"):
         found = found.__current__

@@ -1,7 +1,8 @@
-"""Old members and keywords of current classes and functions.
+"""Keeps renamed attributes and keyword arguments working under their released names.
 
-Python has no cheap hook for a missing member or an unknown keyword, so they are added when the module that defines the
-class or function is imported. `cluster.compat.index`, which is generated from the table, lists them by module.
+Python has no cheap hook for a missing class member or an unknown keyword. `apply` therefore patches the old names into
+each class and function when its module is imported. `cluster.compat.index` lists those names by module; it is generated
+from `cluster.compat.table`.
 """
 
 from __future__ import annotations
@@ -18,7 +19,11 @@ if TYPE_CHECKING:
 
 
 class OldMember:
-    """A descriptor for an old member. `target` is the current member's name, or the `module:name` of an adapter."""
+    """A descriptor that forwards the released name of an attribute, method or property to `target`.
+
+    `target` is the member's current name. If there is no direct successor, it is the `module:name` of an *adapter*: a
+    function or property that implements the old behaviour.
+    """
 
     def __init__(self, target: str) -> None:
         self.target = target

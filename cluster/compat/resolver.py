@@ -1,4 +1,8 @@
-"""Resolves old module paths and names through the compatibility table. Imported only after a lookup has failed."""
+"""Keeps moved modules and renamed functions and classes importable under their released names.
+
+The hooks in `cluster.compat` import this module only after a lookup has failed. It finds the current object through
+`cluster.compat.table`. If the parameters have changed too, it returns an *adapter*, which converts old calls.
+"""
 
 from __future__ import annotations
 
@@ -116,7 +120,10 @@ def _adapt(key: str, current: Any) -> object:
 
 
 def can_patch_constructor(current: object, call: table.Call) -> bool:
-    """Return whether `current` is a class whose `__init__` can be patched, which unlike an adapter keeps identity."""
+    """Return whether old calls can be supported by patching the `__init__` of `current`.
+
+    Patching is preferred to an adapter, because the old and the new name then refer to the same class.
+    """
     if not isinstance(current, type) or call.positional is not None or call.defaults:
         return False
     return current.__module__ not in native.MODULES and inspect.isfunction(current.__init__)  # type: ignore[misc]

@@ -8,7 +8,7 @@ Node processes and the simulator run this same code. Start with `replica`, which
     detect/     phi accrual failure detection
     ringstore/  a leaderless Cassandra-style store; `ringstore_node` combines it with gossip and failure detection
 
-`effects` defines a replica's inputs and outputs, and `policy` its settings and injected bugs.
+`effects` defines a replica's inputs and outputs. `policy` defines the *policies*: protocol settings and injected bugs.
 
 Invariants:
 - No code in this package uses a clock, socket, disk, logger, global random state or asyncio.

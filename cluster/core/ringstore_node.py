@@ -3,7 +3,8 @@
 Invariants:
 - The component state machines never call each other. Only this module passes data between them.
 - After a pause, the failure detector is notified before any input that was queued during the pause.
-- A node that uses seeds neither serves requests nor gossips until it has finished the shadow round (see `shadow`).
+- A node that uses seeds neither serves requests nor gossips until it has finished the shadow round, the startup phase
+  in which it learns the ring from a peer (see `ringstore.shadow`).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The base of the servers that users attach to: a lab, an incident run and a drill.
+"""The base class of the servers that a UI attaches to: those of a lab, an incident run and a drill.
 
-The base accepts connections, tracks the attached clients and disconnects them. Each subclass defines its own messages
-and its policy for a client that reads slowly.
+It accepts connections, tracks the attached clients and disconnects them. Each subclass defines its own messages and
+its policy for a client that reads slowly.
 """
 
 from __future__ import annotations

@@ -6,7 +6,8 @@ header and a msgpack body:
 
     marker 4 | type 1 | behind 3 | body length 4 | sequence 8 | synced 8 | CRC-32 4        (big-endian)
 
-`behind` encodes the commit index as its distance from the end of the log. The *hard state* is Raft's term and vote.
+`behind` encodes the commit index as its distance from the end of the log. The *hard state* is Raft's term and vote. A
+`Persist` is one write request from Raft (`cluster.core.raft.ready`), which `wal_writer` encodes as one or more records.
 
 Invariants:
 - `sequence` numbers the records from 1, without gaps, across all segments.

@@ -1,7 +1,8 @@
-"""A fast path for JSONL in which every line has the same fields. Batch decoding is about four times faster.
+"""A fast path for JSONL operation histories in which every line has the same fields. It is about four times faster.
 
-At the first batch that is not uniform, the general parser in `jsonl` takes over and reports any error. The batch
-decoder would accept duplicate fields, so each field name must occur exactly as often as there are lines.
+The text is split into large *chunks*, which are freed one by one, and each chunk is decoded in *batches* of lines. At
+the first batch that is not uniform, the general parser in `jsonl` takes over and reports any error. The batch decoder
+would accept duplicate fields, so each field name must occur exactly as often as there are lines.
 """
 
 from __future__ import annotations
@@ -47,7 +48,10 @@ def split_chunks(text: str) -> list[str]:
 
 
 def parse_uniform_prefix(chunks: list[str], parser: RecordParser) -> Generator[HistoryEntry, None, tuple[int, int]]:
-    """Yield entries while the text is uniform, popping parsed chunks. Return the offset and line at which to resume."""
+    """Yield entries while the text is uniform, popping parsed chunks.
+
+    Return the position at which the general parser must resume: the offset in `chunks[-1]`, and the line number.
+    """
     at = 0
     line = 1
     while chunks and chunks[-1].startswith("{", at):

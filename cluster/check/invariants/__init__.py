@@ -1,7 +1,7 @@
 """Monitors for the invariants of Raft, gossip and failure detection.
 
-They are driven by node telemetry, client histories and supervisor events. Each module checks one property.
-`monitor` defines the base class and the rules that all monitors follow.
+They are driven by node telemetry, client histories and supervisor events, which `cluster.telemetry` defines. Each
+module checks one property. `monitor` defines the base class and the rules that all monitors follow.
 """
 
 from __future__ import annotations

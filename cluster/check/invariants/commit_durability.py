@@ -1,4 +1,4 @@
-"""Commit durability (Raft §5.3, §5.4): a node never overwrites an entry that is applied or that it knew was committed.
+"""Commit durability (Raft §5.3, §5.4): no node overwrites an entry that was applied, or that it knew was committed.
 
 Overwriting a deposed leader's entries below the cluster's commit index is normal. Entries are therefore identified by
 index and term: `NodeState.log` gives the term of the entry that a node held, and `AppliedMark` that of the applied one.

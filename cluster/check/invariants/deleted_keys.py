@@ -1,6 +1,9 @@
-"""Deleted keys stay deleted: a process that has reached the version of a deletion never holds the deleted key.
+"""Checks that deleted gossip keys stay deleted.
 
-Only the owner's samples show deletions. The check relies on the key workload, which never sets a key twice.
+A node whose copy of a peer's state has reached the version of a deletion must never hold the deleted key again.
+
+A deletion is detected when a key disappears from its owner's periodic report (a `GossipSample`). The check relies on
+the key workload (`cluster.core.gossip.key_workload`), which never sets a key twice.
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ class _Process:
 
 
 class DeletedKeysStayDeleted(Monitor):
-    """`checked` counts the deletions that were seen to reach a peer."""
+    """Compares each node's copies with the owners' deletions. `checked` counts deletions that reached a peer."""
 
     name = DELETED_KEYS
     needs_every_event = False

@@ -45,7 +45,10 @@ class EndpointView(NamedTuple):
 
 
 class GossipSample(msgspec.Struct, frozen=True):
-    """The gossip state of process `epoch` of `node`, after `rounds` gossip rounds. `views` includes the node itself."""
+    """One node's gossip state after `rounds` gossip rounds.
+
+    `epoch` increases each time the node's process restarts. `views` covers each known node, including this one.
+    """
 
     node: NodeId
     at_us: Micros

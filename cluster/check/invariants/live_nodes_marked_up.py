@@ -1,4 +1,4 @@
-"""Live nodes are marked up: a new generation or heartbeat of a suspected node clears the suspicion.
+"""Checks that live nodes are marked up: a new generation or heartbeat of a suspected node must clear the suspicion.
 
 Together with convergence, this means that every node sees a restarted or reconnected node as up again.
 """
@@ -17,7 +17,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class LiveNodesMarkedUp(Monitor):
-    """`checked` counts the suspected nodes whose generation or heartbeat advanced."""
+    """Compares consecutive samples. `checked` counts the suspected nodes whose generation or heartbeat advanced."""
 
     name = MARKED_UP
 

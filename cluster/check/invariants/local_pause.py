@@ -1,7 +1,7 @@
-"""No conviction after a local pause: a node that resumes convicts nobody for `local_pause_us`.
+"""Checks that a node that resumes from a pause convicts (marks down) no peer for `DetectPolicy.local_pause_us`.
 
-The silence was the node's own, and its peers' heartbeats are still on their way. A node that has ever had a clock fault
-is exempt, because a fast clock or a forward step legitimately ends the suspension early.
+The node received no heartbeats because it was paused, not because its peers failed. A node that has ever had a clock
+fault is exempt, because a fast clock or a forward step legitimately ends the suspension early.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ NODES_KEPT_MAX = 1_000
 
 
 class Monitor:
-    """Checks one property. A subclass sets `name` and implements `handlers`."""
+    """Checks one property. A subclass sets `name`, implements `handlers` and counts the cases it tests in `checked`."""
 
     name: ClassVar[str]
     # False if lost node events do not weaken the check, for example because it only samples periodic states.

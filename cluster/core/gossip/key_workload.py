@@ -1,4 +1,4 @@
-"""A workload of gossip keys, which exercises versions, tombstones and purging for the checkers.
+"""A workload in which each node sets and deletes its own gossip keys, so that checkers can verify deletion handling.
 
 Invariant: each key is set once and deleted once. A node that holds a key after its deletion therefore holds stale data.
 """

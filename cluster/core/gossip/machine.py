@@ -1,5 +1,8 @@
 """The gossip state machine. In each round it starts a SYN, ACK, ACK2 exchange with a few random peers.
 
+The nodes compare *digests* (version summaries), then send each other *deltas* (the state that the other lacks).
+`messages` defines both, and `state` defines what is stored per node.
+
 Invariants:
 - Only a node itself modifies its state. Other nodes relay that state in version order.
 - First learning of a node does not show that it is alive. Only an *advance* of its generation or heartbeat does.

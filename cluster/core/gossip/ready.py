@@ -1,4 +1,4 @@
-"""The inputs of `Gossip.step`, and the `GossipReady` that it returns."""
+"""The inputs of `Gossip.step` and its output, `GossipReady` (named after `Ready` in etcd's raft package)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class GossipReceived(msgspec.Struct, frozen=True):
 
 
 class SetKey(msgspec.Struct, frozen=True):
-    """Publishes an application key of this node. Exceeding the limits in `state` raises `UsageError`."""
+    """Publishes an application key of this node. Exceeding a limit in `gossip.state` raises `UsageError`."""
 
     key: str
     value: str
@@ -42,7 +42,10 @@ GossipInput = Tick | GossipReceived | SetKey | DeleteKey | RemoveNode
 
 
 class RumourReceived(msgspec.Struct, frozen=True):
-    """This node received a version of `origin`'s rumour `key` from `teller`. At the origin, `teller` is the origin."""
+    """This node received a new version of the rumour `key`, which the node `origin` published.
+
+    `teller` is the peer that sent it, or this node if it is the origin.
+    """
 
     key: str
     origin: NodeId

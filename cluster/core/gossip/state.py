@@ -1,5 +1,8 @@
 """The gossip state of one node: generation, heartbeat, versioned keys and tombstones (van Renesse et al. 2008, §3).
 
+Every node holds a copy of every other node's state. A copy's `gc_version` is the version up to which tombstones have
+been purged. To *reset* a copy is to discard its keys and receive them all again.
+
 Invariants:
 - Keys are stored in version order. The keys newer than a version form a suffix, and any prefix of it is a valid delta.
 - A higher generation replaces the whole state. A lower generation is never merged.

@@ -22,6 +22,8 @@ CLOCK_JUMP_US: Micros = 2 * SECOND
 
 
 class TimedStore(Protocol):
+    """The part of `Store` that the clock reads: the last applied lease time, and the time of the next expiry."""
+
     time_us: Micros
 
     def due_us(self) -> Micros | None: ...

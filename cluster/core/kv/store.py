@@ -56,7 +56,7 @@ from cluster.core.types import KEY_BYTES_MAX, Micros
 LEASE_KEYS_SHOWN = 1_000
 
 
-# Every replica reports its digest at the same indexes, so that a checker can compare them.
+# Every replica reports its digest (a *mark*) at each multiple of this index, so that a checker can compare them.
 MARK_EVERY = 16
 # The value of Raft's `EntryKind.COMMAND`. The store treats entries of any other kind as no-ops.
 COMMAND = 1

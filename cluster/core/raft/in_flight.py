@@ -20,7 +20,7 @@ class PendingWrite(msgspec.Struct, gc=False):
 
 
 class HeldMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message that waits for write `token`."""
+    """A message that is held back until the disk write with this `token` is durable."""
 
     token: int
     to: NodeId
@@ -36,7 +36,10 @@ class DeferredMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class ReadRound(msgspec.Struct, frozen=True, gc=False):
-    """Reads that broadcast `seq` confirms together. `index` is the commit index at the time of the broadcast."""
+    """A batch of reads that is confirmed once a quorum acknowledges the leader's heartbeat broadcast number `seq`.
+
+    `index` is the commit index at the time of the broadcast, and `contexts` identifies the reads.
+    """
 
     seq: int
     index: int

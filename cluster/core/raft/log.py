@@ -70,7 +70,7 @@ class Log:
                 self._run_terms.append(term)
 
     def truncate(self, from_index: int) -> None:
-        """Delete the entry at `from_index` and all later entries."""
+        """Delete the entry at `from_index` and all later entries. Raise `InvariantViolation` if it does not exist."""
         if not self.first_index <= from_index <= self.last_index:
             bounds = f"{self.first_index}..{self.last_index}"
             raise InvariantViolation(
@@ -84,7 +84,10 @@ class Log:
         self.last_term = self._entries[-1].term if self._entries else self.base_term
 
     def compact(self, to_index: int) -> None:
-        """Discard the entries up to and including `to_index`, and keep that entry's term as `base_term`."""
+        """Discard the entries up to and including `to_index`, and keep that entry's term as `base_term`.
+
+        Do nothing if the log does not hold `to_index`.
+        """
         if not self.first_index <= to_index <= self.last_index:
             return
         self._runs_cache = None
@@ -126,7 +129,10 @@ class Log:
         return self._entries[index - self.first_index].term
 
     def matches(self, index: int, term: int) -> bool:
-        """Return whether the log has an entry with this index and term: the AppendEntries consistency check (§5.3)."""
+        """Return whether the log has an entry with this index and term: the AppendEntries consistency check (§5.3).
+
+        The last compacted entry, `first_index - 1`, also counts, because its term is known.
+        """
         if index == self.last_index:
             return term == self.last_term
         return self.first_index - 1 <= index < self.last_index and self.term_at(index) == term

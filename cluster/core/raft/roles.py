@@ -57,7 +57,7 @@ ROLE_TRANSITIONS: dict[tuple[Role, RoleEvent], Role] = {
 
 
 def role_after(role: Role, event: RoleEvent) -> Role:
-    """Return the role after the event `event`. Raise `InvariantViolation` if the table has no such transition."""
+    """Return the role that `event` leads to. Raise `InvariantViolation` if the table has no such transition."""
     if (role, event) not in ROLE_TRANSITIONS:
         raise InvariantViolation("roles change only by the table", f"{role} has no transition for {event!r}")
     return ROLE_TRANSITIONS[role, event]

@@ -265,7 +265,11 @@ class RaftState:
         )
 
     def lease_reason(self, now: Micros) -> VoteReason | None:
-        """Return the lease that makes this node assume a live leader, or None if it holds none (thesis §4.2.3)."""
+        """Return the reason to reject candidates because a leader is presumed alive, or None (thesis §4.2.3).
+
+        The presumption, or lease, lasts for the minimum election timeout after a message from the leader or a restart.
+        On a leader, it lasts that long after the latest response from a quorum.
+        """
         limit = self.policy.election_min_us
         if self.role is Role.LEADER:
             age = now - self.quorum_contact_us(now)

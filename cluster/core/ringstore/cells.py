@@ -1,4 +1,6 @@
-"""Cells, rows and last-write-wins conflict resolution.
+"""The ring store's data model and its last-write-wins conflict resolution.
+
+Each key has a *row*, which maps column names to *cells*: values with their write timestamps.
 
 Invariants:
 - Merging is commutative, associative and idempotent, so replicas that received the same cells in any order are equal.

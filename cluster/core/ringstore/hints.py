@@ -3,7 +3,8 @@
 Invariants:
 - Hints are best effort: they can be dropped, or lost with their coordinator. Only anti-entropy guarantees convergence.
 - A replica's hints are replayed in order, one at a time. An unacknowledged hint stays at the head of its queue.
-- A hint older than the tombstone lifetime is dropped, because it could resurrect deleted data.
+- A hint older than the tombstone lifetime is dropped, because it could resurrect deleted data. The injected bug
+  `hint_past_grace` replays it anyway.
 - Replay is started by a timer, not by the replica's recovery.
 """
 
@@ -45,7 +46,10 @@ class Hints:
         self._sent.clear()
 
     def store(self, target: NodeId, key: str, cells: dict[str, Cell]) -> None:
-        """Store a hint, unless `target` has been down for longer than the hint window or its queue is full."""
+        """Store a hint for a write that the replica `target` missed.
+
+        Store nothing if hints are off, `target` has been down for longer than the hint window, or its queue is full.
+        """
         state = self._state
         policy = state.policy
         queue = self._queues.setdefault(target, deque())

@@ -1,5 +1,7 @@
 """The ring store state machine. Every node acts both as a coordinator and as a replica.
 
+`RingStore.step` takes one input and returns effects. `ready` defines both.
+
 Invariants:
 - Timers use only the monotonic time `now`, and timestamps use only the wall clock time `wall`.
 - A replica acknowledges a write once it is durable. A client gets "ok" once its consistency level is met.

@@ -95,6 +95,7 @@ class Rows:
         )
 
     def leaves(self, number: int) -> tuple[int, ...]:
+        """Return the leaf hashes of range `number`."""
         return tuple(self._leaves[number])
 
     def rows_in_leaves(self, number: int, leaves: tuple[int, ...]) -> dict[str, dict[str, Cell]]:
@@ -114,6 +115,7 @@ class Rows:
 
 
 def leaf_of(key: str) -> int:
+    """Return the index of the leaf that holds `key` within its token range."""
     return token_of(key) % LEAVES
 
 

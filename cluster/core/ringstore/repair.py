@@ -1,5 +1,7 @@
 """Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
+A range is divided into *leaves*: buckets of rows with one hash each (see `node_state.Rows`).
+
 Invariants:
 - The first live replica of a range coordinates its repair. It waits for all other live replicas, so that one round
   makes them equal.

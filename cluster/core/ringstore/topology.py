@@ -1,4 +1,4 @@
-"""Ring changes: removing a node, and rejoining after a removal.
+"""Ring changes: removing a node, and rejoining after a removal. `ring` defines the statuses and epochs involved.
 
 Invariants:
 - Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled. A removal is decided by a
