@@ -1,8 +1,11 @@
 """Operator commands and their text grammar, shared by the dashboard's `:` prompt, scripts and remote clients.
 
-`parse` turns a line into a `Command`, and `Command.canonical` turns it back. `resolve` maps roles such as `leader` to
-nodes, `consequence` warns about dangerous commands, and `complete` provides tab completion. `parse_script` reads timed
-commands, and `unrolled` expands their repetitions. `VERBS` is the table from which help is generated.
+- `parse` turns a line into a `Command`, and the command's `canonical` method turns it back.
+- `resolve` maps roles such as `leader` to nodes.
+- `consequence` warns about dangerous commands.
+- `complete` provides tab completion.
+- `parse_script` reads timed commands, and `unrolled` expands their repetitions.
+- `VERBS` is the table from which help is generated.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""The base classes of all commands.
+"""The base classes of the commands that an operator sends to a lab or an incident run, such as `crash leader`.
 
 Invariants:
-- A parsed command holds target expressions. Roles are resolved when the command runs, never when it is parsed.
+- A parsed command holds target expressions: node names, or roles such as `leader`. Roles are resolved to nodes when the
+  command runs, never when it is parsed.
 - A resolved command names concrete nodes, so its text records exactly what a fault affected.
 """
 
@@ -30,7 +31,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
 
     @property
     def verb(self) -> str:
-        """The verb's stored form, as in `Verb.verb`."""
+        """The verb as events and files store it, which can differ from the name in help: "cut" for `partition`."""
         return self.canonical().split(" ", 1)[0]
 
     def expressions(self) -> tuple[Targets, ...]:
@@ -47,7 +48,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
         return self
 
     def touched(self, roster: Roster) -> tuple[NodeId, ...]:
-        """Return the affected nodes, for fault lists and for `heal T`."""
+        """Return the affected nodes. Fault lists show them, and `heal n1` ends the faults that affect n1."""
         return ()
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
@@ -60,11 +61,11 @@ class BaseCommand(msgspec.Struct, frozen=True):
         return False
 
     def silenced(self) -> tuple[NodeId, ...]:
-        """Return the nodes that can neither vote nor persist while the fault lasts."""
+        """Return the nodes whose processes do not run while the fault lasts, as after `pause` or `crash`."""
         return ()
 
     def diskless(self) -> tuple[NodeId, ...]:
-        """Return the nodes that cannot write to disk while the fault lasts."""
+        """Return the nodes that keep running, but cannot write to disk while the fault lasts."""
         return ()
 
     def predicted_effect(self) -> str:

@@ -1,4 +1,4 @@
-"""Tab completion for operator commands, derived from the verb table and the roster.
+"""Tab completion for operator commands, derived from the verb table and the cluster's current nodes and faults.
 
 Invariant: every completion is a valid command or the prefix of one, and none is offered twice.
 """

@@ -1,6 +1,7 @@
 """Predicts whether a command would lose quorum or data, and words the warning for the confirmation dialog.
 
-The prediction is computed from the roster alone. For the random target `any`, every possible choice is considered.
+The prediction uses only a `Roster`, a snapshot of the cluster's nodes, roles and faults. For the random target `any`,
+every possible choice is considered.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""The names that commands may use: nodes and roles in a lab, or processes and settings in an incident run.
+"""Defines the dialects of the command language, which tell the parser which target and setting names are valid.
 
-Dialects share the syntax and the verbs, except that an incident run also accepts `RUN_VERBS`.
+In a lab (`LAB`), targets are nodes and roles. In an incident run (`incident_dialect`), they are the incident's
+processes. Dialects share the syntax and the verbs, except that an incident run also accepts `verbs.RUN_VERBS`.
 """
 
 from __future__ import annotations

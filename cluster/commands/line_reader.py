@@ -1,4 +1,4 @@
-"""A cursor over the words of a command, and the argument parsers that verbs share: targets, links and durations.
+"""`Line`, a cursor over the words of a command, and the shared parsers for its targets, links and durations.
 
 A missing or surplus word raises `UsageError` with its column.
 """

@@ -1,4 +1,7 @@
-"""The closed union of all commands. Each command is declared with its verb in `cluster.commands.verbs`."""
+"""`Command`, the union of all operator command types, and its categories, such as `Fault` and `TimeCommand`.
+
+Each command type is declared with its verb in `cluster.commands.verbs`, and re-exported here.
+"""
 
 from __future__ import annotations
 

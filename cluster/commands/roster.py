@@ -1,7 +1,7 @@
-"""Resolves target expressions such as `leader` or `minority` against a snapshot of the cluster.
+"""Resolves target expressions such as `leader` or `minority` to nodes, using a `Roster`: a snapshot of the cluster.
 
-The same expression may name other nodes a moment later, but the same roster always gives the same result: `any` gets
-its randomness from `Roster.draw`.
+An expression may name other nodes a moment later, but the same roster always gives the same result. That includes the
+random target `any`, whose random number is part of the roster (`Roster.draw`).
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The protocol settings that `set NAME VALUE` changes, and the injected bugs among them.
+"""Validates and applies the protocol settings that `set NAME VALUE` changes.
+
+A setting is a field of a `Policy`, the configuration of Raft, gossip, failure detection and clients. An injected bug
+(`--break`) is also a setting.
 
 Invariants:
 - A value of the wrong type or out of range is rejected before anything changes.

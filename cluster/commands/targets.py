@@ -6,7 +6,8 @@ import msgspec
 
 ROLES = ("leader", "followers", "any", "minority", "majority", "rest", "all")
 
-# The atoms of a target expression, in the order given: "n3", "leader", "followers.2", "leader+1", "rest", "all" …
+# The targets of a command, in the order given. Each is a node ("n3"), one of `ROLES`, the Nth running follower
+# ("followers.2"), or the Nth voter after the leader ("leader+1").
 Targets = tuple[str, ...]
 
 

@@ -1,4 +1,4 @@
-"""The declaration of a verb, from which parsing, help, completion, the palette and dialogs are derived."""
+"""`Verb`, the declaration of one command, such as `crash`. Parsing, help, completion and dialogs derive from it."""
 
 from __future__ import annotations
 

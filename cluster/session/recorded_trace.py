@@ -1,4 +1,4 @@
-"""Loads the trace reports of a recording as a run that the debugger can inspect."""
+"""Loads the debugger's trace (the nodes' inputs and messages) from a recording made with `messages on`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _TEXT_FIELDS: Final = ("role", "vote", "leader")
 
 
 def load_recorded_run(recording: Recording) -> RecordedRun:
-    """Build a run from a recording. Raise `UsageError` if its trace reports are missing or invalid."""
+    """Build the run that the debugger inspects. Raise `UsageError` if the trace is missing or invalid."""
     name = recording.path
     if not recording.has_turns:
         raise UsageError(

@@ -1,5 +1,8 @@
 """The file format of a recording: its header, frame checksums and frame decoding.
 
+After the header, a recording is a sequence of length-prefixed msgpack frames. Each frame holds a batch of events,
+client history lines or debugger trace records.
+
 Compatibility rules:
 - A recording with a newer format version is rejected with an error that names both versions.
 - Within a version, an unknown event or message type is not treated as damage. It is skipped and reported, and the rest

@@ -20,7 +20,7 @@ _EVENTS_PER_DEADLINE_CHECK = 200  # events to apply between two checks of the de
 
 
 class Search:
-    """A search in progress. Advance it in short slices until `hits.whole` is true."""
+    """A search in progress. Call `advance` repeatedly, with a short time limit, until `hits.is_complete` is true."""
 
     def __init__(self, recording: Recording, matches: Callable[[LogLine], bool]) -> None:
         self.hits = SearchMatches()

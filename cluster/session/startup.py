@@ -1,4 +1,7 @@
-"""The supervisor's startup handshake over pipes: it reads a `LabSpec`, and responds with `Opened` or `NotOpened`."""
+"""The handshake between a new supervisor and the process that started it, over pipes.
+
+The supervisor reads a `LabSpec`, and responds with `Opened` or `NotOpened`.
+"""
 
 from __future__ import annotations
 

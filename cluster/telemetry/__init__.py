@@ -3,7 +3,10 @@
 `control` defines the other messages between processes, `turns` the debugger's trace records, and `report` the JSON
 report of a headless run.
 
-Some stored names differ from the terms in the documentation: a *light* is a check status, a *seat* an attached client,
-a *reign* a leader term, a *group* the cluster membership, and a *turn* one input handled by one node. A *verdict* is a
-failure detector's decision to suspect (convict) or clear a node.
+Some stored names differ from the terms in the documentation:
+- light: the status of a check
+- seat: an attached client, such as a dashboard
+- reign: a leader term
+- group: the cluster membership
+- verdict: a failure detector's decision to suspect (convict) or clear a node. In `script`, it is the result of a run.
 """

@@ -11,7 +11,10 @@ Value = TypeVar("Value")
 
 
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
-    """Evict one line from an overfull log: the oldest in its older half that is not in `LANDMARKS`, else the first."""
+    """Evict one line if the log exceeds its limit.
+
+    The oldest line whose kind is not in `LANDMARKS` is evicted. If the older half has none, the first line is evicted.
+    """
     if len(log) <= LOG_LINES_MAX:
         return log
     evicted = next((index for index, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in LANDMARKS), 0)

@@ -8,6 +8,8 @@ Item = TypeVar("Item")
 
 
 class CappedList(Generic[Item]):
+    """Keeps the first `limit` appended entries in `items`, and counts all of them in `total`."""
+
     def __init__(self, limit: int) -> None:
         self._limit = limit
         self.items: list[Item] = []

@@ -3,9 +3,10 @@
 Chapters are built only from the events that `ChapterEventFilter` selects, so the whole recording need not be folded.
 
 Invariants:
-- An operator action starts a chapter after a short quiet period, and a consequence (a new leader) after a longer one.
-- A violation always starts a chapter, unless the current chapter also started with a violation.
-- A chapter's position is where the first effect of its cause is visible.
+- An event starts a chapter only after a quiet period: `OPERATOR_QUIET_US` for an operator action, and the longer
+  `QUIET_US` for a consequence, such as a new leader. The first election stays in the first chapter.
+- A violation needs no quiet period, unless the current chapter also started with a violation.
+- Seeking to a chapter shows the first effect of its cause: the node is already down, or the links already blocked.
 """
 
 from __future__ import annotations
@@ -78,7 +79,7 @@ class Chapter(msgspec.Struct, frozen=True):
 
 
 class LeaderSpan(msgspec.Struct, frozen=True):
-    """From `at_us` on (relative to the start of the lab), the leader's term is `term`; 0 means no leader."""
+    """A period with one leader (of `term`) or none (`term` is 0). `at_us` is its start, relative to the lab's start."""
 
     at_us: Micros
     term: int

@@ -1,4 +1,4 @@
-"""Command outcome codes, which recordings and JSON reports store, and the exceptions that select them."""
+"""The result of a lab command: outcome codes, which recordings and JSON reports store, and the matching exceptions."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ class CommandOutcome(StrEnum):
     NEEDLESS = "needless"  # the requested state already held
     REJECTED = "rejected"  # not attempted: a precondition did not hold
     FAILED = "failed"  # attempted, but not confirmed before its timeout
-    MET = "met"
-    MISSED = "missed"
-    CANCELLED = "cancelled"  # an open expectation of an `every` line that was healed
+    MET = "met"  # the condition of an `expect` command held
+    MISSED = "missed"  # the condition of an `expect` command did not hold
+    CANCELLED = "cancelled"  # a repeated `expect` was still undecided when its `every` was healed
     NO_RESPONSE = "no_response"  # the run ended first
     NOT_RUN = "not_run"  # the run ended before the line was due
     RECORDING_STOPPED = "recording_stopped"  # reported by the recorder, as is the next code
@@ -33,7 +33,7 @@ class CommandResult(msgspec.Struct, frozen=True):
     outcome: CommandOutcome
     detail: str = ""
     value: str | None = None  # read by `get`; None if the key does not exist
-    fault: int = 0  # the fault or repetition that the command started
+    fault: int = 0  # the ID of the fault or `every` that the command started, or 0
 
 
 class Needless(UsageError):

@@ -1,7 +1,8 @@
 """The control protocol between the supervisor and its nodes, workload clients and attached clients.
 
-Each party has one Unix stream socket in the run directory (mode 0700), which carries `wire` frames in both directions.
-The first frame must be `Hello`. On the wire, an attached client (a dashboard or CLI process) is called a "seat".
+Each party has one Unix stream socket in the run directory (mode 0700), which carries `cluster.net.wire` frames in both
+directions. The first frame must be `Hello`. On the wire, an attached client (a dashboard or CLI process) is called a
+"seat". The module also defines the startup configuration of each process: `LabSpec`, `NodeSpec` and `WorkloadSpec`.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     """The configuration of a node process. `secret` authenticates the peers and clients of this run."""
 
     node: NodeId
-    epoch: int
+    epoch: int  # incremented for each process started for this node
     members: dict[NodeId, int]  # every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip)
     voters: tuple[NodeId, ...]
     policy: Policy
@@ -36,7 +37,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     plan: FaultPlan = FaultPlan()  # faults already in force when the process starts
     niceness: int = 5  # nodes yield the CPU to the dashboard; headless runs do not need this
     clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
-    turns: bool = False  # trace every turn from startup
+    turns: bool = False  # record the debugger's trace (see `turns`) from startup
     reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
 
 
@@ -99,7 +100,7 @@ class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
 
 
 class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
-    """The supervisor's output on a failed start. `usage` distinguishes a user error from an environment failure."""
+    """The supervisor's output on a failed start. `usage` is true for a user error, false for an environment failure."""
 
     why: str
     usage: bool
@@ -173,7 +174,10 @@ class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
 
 
 class NodeOrder(msgspec.Struct, frozen=True, array_like=True, tag="do"):
-    """A protocol-level command (see `core.effects.Order`). If `request` is set, the node sends an `OrderResult`."""
+    """A command for a node, such as a leadership transfer (see `cluster.core.effects.Order`).
+
+    If `request` is nonzero, the node responds with an `OrderResult` that carries the same number.
+    """
 
     verb: str
     argument: str
@@ -338,7 +342,7 @@ class EventBatch(msgspec.Struct, frozen=True, array_like=True, tag="heard"):
 
 
 class PauseEvents(msgspec.Struct, frozen=True, array_like=True, tag="rest"):
-    """Pauses (`paused`) or resumes event delivery while staying attached. Resuming sends a new `Welcome`."""
+    """Pauses or resumes event delivery to a client that stays attached. Resuming sends a new `Welcome`."""
 
     paused: bool
 
@@ -348,7 +352,7 @@ class SubscribeTrace(msgspec.Struct, frozen=True, array_like=True, tag="listen")
 
 
 class Goodbye(msgspec.Struct, frozen=True, array_like=True, tag="bye"):
-    """Detaches a client. The lab stops with its last operator unless it is kept; `end` stops it in any case."""
+    """Detaches a client. The lab stops if `end` is set, or if the last operator detaches and `keep` is off."""
 
     end: bool = False
 

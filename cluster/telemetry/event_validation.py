@@ -1,7 +1,7 @@
-"""Plausibility checks for recorded events, which may decode correctly yet name an unknown role, state or node.
+"""Detects damaged events in a recording: ones that decode, but have an unknown role, state or node, or a wrong time.
 
-Only values that the view and its panes use as keys, bounds or retained state are checked. Every event from a real lab
-passes. A timestamp far ahead of all later ones is treated as corruption.
+Only values that could break the view or its panes are checked: lookup keys, limits and the size of retained data. Every
+event from a real lab passes. A timestamp far ahead of all later ones is treated as corruption.
 """
 
 from __future__ import annotations

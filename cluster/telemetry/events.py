@@ -1,4 +1,4 @@
-"""All telemetry events, as one closed union. Screens, monitors and recordings consume them.
+"""The telemetry events that a lab's nodes and supervisor report. Screens, monitors and recordings consume them.
 
 Recordings store each event's tag and field order, and `faultline export` writes its class name and field names, so none
 of these may change. Some stored names differ from the terms in use elsewhere: a "light" is the status of a check, a
@@ -7,7 +7,8 @@ of these may change. Some stored names differ from the terms in use elsewhere: a
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
 - A `NodeEvent` is one node's local view. A `TruthEvent` is ground truth from the supervisor.
-- Periodic events may be dropped and are then counted. The loss of a safety event is reported as `TelemetryLost`.
+- Periodic events may be dropped and are then counted. Events that the safety checks depend on are never dropped
+  silently: their loss is reported as `TelemetryLost`.
 """
 
 from __future__ import annotations

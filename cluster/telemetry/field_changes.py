@@ -1,4 +1,7 @@
-"""Reads the traced fields (`turns.FIELDS`) from a replica and computes their changes, for live and simulated nodes."""
+"""Detects changes to a node's Raft state, such as its role, term and commit index, for the debugger's trace.
+
+`turns.FIELDS` lists the traced fields. Live and simulated nodes both use this module.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ TIMES: Final = tuple(field.endswith("_us") for field in FIELDS)
 
 
 class FieldTracker:
-    """The last reported field values of one node.
+    """Remembers the last traced field values of one node, to compute what changed.
 
     Attributes:
         raw: The values with times on the node's own clock.

@@ -1,7 +1,7 @@
 """The reducer that builds a `ClusterView` from events: `fold(view, event) -> view`.
 
 Invariants:
-- `fold` is pure and total. Every event type has one rule, and an event about an unknown node changes no node's state.
+- `fold` is pure. Every event type has one handler in `RULES`. An event about an unknown node changes no node's state.
 - A suspicion is classified as correct or false when it occurs, from what the supervisor has reported by then.
 - Every collection is bounded by a limit, most of which are in `view`.
 """

@@ -2,7 +2,7 @@
 
 Invariants:
 - A freeze does not change the displayed state of a node. Only a `pause` fault shows it as paused.
-- During a freeze, `now_us` stops, so every displayed age does too. `stood_us` counts the duration of the freeze.
+- During a freeze, the view's `now_us` stops, so every displayed age does too. Only `freeze_duration_us` grows.
 - After a freeze, node states and the last sample have the same age as before it.
 """
 
@@ -17,7 +17,7 @@ from cluster.telemetry.view import SPEEDS_MAX, ClusterView, NodeView, Speed
 
 
 def process_state(view: ClusterView, known: NodeView, event: e.ProcessChanged) -> str:
-    """Return the process state to display, ignoring a stop that only the freeze caused."""
+    """Return the process state to display. A freeze also stops processes, but that is not shown as "paused"."""
     is_real_pause = not view.frozen or _paused_by_fault(view, known.node)
     return event.state if event.state != "paused" or is_real_pause else known.process
 

@@ -61,7 +61,7 @@ GossipTraceReport = GossipUpdate | DetectorUpdate | VerdictChanged | RumourRecei
 
 
 class GossipTracer:
-    """Compares the state of one process with what it last reported. Create a new tracer for each process."""
+    """Reports the changes to one node's gossip and failure detector state. Create a new tracer for each process."""
 
     def __init__(self, replica: Replica, *, is_new_process: bool) -> None:
         self._replica = replica

@@ -1,7 +1,9 @@
-"""Converts operations and replies to history records, identically for live and simulated clients.
+"""Builds the records of a client operation history (`control.HistoryLine`), identically for live and simulated clients.
 
 An operation that certainly had no effect is `fail`, and one that may have had an effect is `info`. An unsuccessful read
 constrains nothing, so it is always `fail`.
+
+As in Jepsen, a *process* is a logical client with one operation at a time, not an operating system process.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ _ERROR_PREFIX_LABELS = {
 
 
 def first_process(client: str, incarnation: int) -> int:
-    """Return the first process number of a client, such as "c3", in its incarnation `incarnation`."""
+    """Return the first process number of a client, such as "c3", after `incarnation` restarts."""
     return (incarnation * _CLIENTS_MAX + int(client[1:])) * _PROCESSES_PER_INCARNATION
 
 

@@ -1,7 +1,8 @@
-"""Names of the workload's shared hot keys: `RUN/ERA/kNUMBER`.
+"""Builds and parses the names of hot keys: the few keys that all workload clients share, checked for linearizability.
 
-`ERA` is the second, on the machine's monotonic clock, at which the keys came into use, so all clients rotate keys
-together. No era lasts longer than `LONGEST_ERA_S`.
+A name is `RUN/GENERATION/kNUMBER`. Clients periodically switch to a fresh set of keys, called a generation or era.
+`GENERATION` is the second, on the machine's monotonic clock, at which the set came into use, so all clients switch
+together. No set is used for longer than `LONGEST_ERA_S`.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ LONGEST_ERA_S: Final = 32
 
 
 def hot_key(run: str, key_generation: int, number: int) -> str:
-    """Return the name of a hot key. `key_generation` is the `ERA` part of the name."""
+    """Return the name of hot key `number` in a generation."""
     return f"{run}/{key_generation}/k{number}"
 
 

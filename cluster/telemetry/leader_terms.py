@@ -1,7 +1,8 @@
 """Maintains the history of leader terms (`ClusterView.leader_terms`) from the role changes that nodes report.
 
-A term has *ended* once a successor is elected or the leader steps down or exits. The leader has *resigned* only in the
-last two cases, so a partitioned leader resigns after its term has ended.
+A leader term has two end times, which differ for a partitioned leader that has not yet noticed its successor:
+- It has *ended* once a successor is elected, or the leader steps down or exits.
+- The leader has *resigned* only once it steps down or exits.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Events about node startup, cluster membership and snapshots. They are part of `events.Event`."""
+"""Events about node startup, cluster membership (stored as "group") and snapshots. They are part of `events.Event`."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
     """A node process has started and is serving. The fields after `pid` were recovered from its disk.
 
     Attributes:
+        epoch: Incremented for each process started for this node.
         recovered: The index of the last log entry, whose term is `last_term`.
         committed: The index of the newest entry known to be committed (or 0), whose term is `committed_term`.
-        group: The configuration in effect at that entry.
+        group: The cluster membership in effect at that entry.
     """
 
     node: NodeId
@@ -30,7 +31,7 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
 
 
 class GroupChanged(msgspec.Struct, frozen=True, array_like=True, tag="group"):
-    """A leader's report of the configuration at log entry `index`, and whether that entry is committed."""
+    """A leader's report of the cluster membership at log entry `index`, and whether that entry is committed."""
 
     node: NodeId
     at_us: Micros
@@ -41,7 +42,10 @@ class GroupChanged(msgspec.Struct, frozen=True, array_like=True, tag="group"):
 
 
 class SnapshotMade(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
-    """A node took a snapshot at `index`, or installed one from `leader`. Its log now starts at `first_index`."""
+    """A node took a snapshot at `index` (`leader` is ""), or installed one that it received from `leader`.
+
+    The node's log now starts at `first_index`.
+    """
 
     node: NodeId
     at_us: Micros

@@ -13,7 +13,7 @@ from typing import Concatenate, ParamSpec, Protocol, TypeVar
 from cluster.core.types import NodeId
 
 
-class OfNode(Protocol):
+class HasNode(Protocol):
     """A value that belongs to one node."""
 
     @property
@@ -21,7 +21,7 @@ class OfNode(Protocol):
 
 
 Argument = TypeVar("Argument")
-Report = TypeVar("Report", bound=OfNode)
+Report = TypeVar("Report", bound=HasNode)
 Rest = ParamSpec("Rest")
 Found = TypeVar("Found")
 

@@ -1,4 +1,4 @@
-"""Assigns nodes to the sides of a partition and counts the messages dropped between the sides.
+"""Tracks in the view which side of a network partition each node is on, and the messages dropped between the sides.
 
 Nodes count drops since their process started, so the counts at the start of the current partition are subtracted.
 """

@@ -2,8 +2,8 @@
 
 Invariants:
 - Process, link and disk faults come from the supervisor. Node reports identify the leader and reveal stalls.
-- A side has `QUORUM` only if a majority of all voters runs there, reaches its leader and has working disks, and commits
-  have not stalled.
+- A side has the status `QUORUM` only if a majority of all voters is running on that side, reaches the side's leader and
+  has working disks, and commits have not stalled.
 """
 
 from __future__ import annotations
@@ -31,8 +31,10 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 
     Attributes:
         status: `QUORUM`, `NO_WRITES`, `NO_LEADER` or `NO_QUORUM`.
-        count: The voters that can acknowledge a write (`QUORUM`, `NO_WRITES`), can vote (`NO_LEADER`) or are
-            connected (`NO_QUORUM`).
+        count: A number of voters, depending on the status:
+            - `QUORUM`, `NO_WRITES`: those that can acknowledge a write.
+            - `NO_LEADER`: those that can vote.
+            - `NO_QUORUM`: those that are connected.
         reason: A short reason for `NO_WRITES`; otherwise "".
     """
 

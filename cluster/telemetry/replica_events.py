@@ -1,4 +1,4 @@
-"""Converts a replica's events to telemetry events, identically for node processes and the simulator.
+"""Converts the protocol events of a node's `Replica` to telemetry events, identically for live and simulated nodes.
 
 `at_us` is true time, unaffected by the node's clock skew.
 """

@@ -1,4 +1,4 @@
-"""Builds the report of a headless run from the events that any client receives.
+"""Builds the JSON report of a headless run from the lab's event stream: faults, suspicions, checks and script results.
 
 Invariants:
 - A metric that was not measured is `None`, never zero.
@@ -35,7 +35,7 @@ Entry = dict[str, Any]
 
 
 class _FaultRecord(msgspec.Struct):
-    """A fault as it began. A partial restart ends it for some nodes before the others."""
+    """The history of one fault. `released_us` has the times at which a partial restart ended it for single nodes."""
 
     began: e.FaultBegan
     ended_us: Micros | None = None

@@ -1,4 +1,4 @@
-"""Samples the view every half second for the sparklines.
+"""Samples cluster metrics, such as operations and commits per second, twice a second for the dashboard's sparklines.
 
 A rate is the difference between two totals divided by the interval. It is clamped at zero, because a restarted process
 resets its counters.

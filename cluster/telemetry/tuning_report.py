@@ -1,6 +1,7 @@
-"""The `tunings` section of a headless report: false suspicions and detection times for each set of tuned values.
+"""The `tunings` section of a headless report, which compares gossip and failure detector settings within one run.
 
-Every change of the values starts a period. A suspicion counts in the period in which the observer raised it.
+Every change of the settings, for example by `tune`, starts a *period*. The section gives the false suspicions and
+detection times of each period. A suspicion counts in the period in which the observer raised it.
 """
 
 from __future__ import annotations

@@ -1,10 +1,12 @@
-"""Encodes and decodes the trace records of live nodes. Only the reader of a trace decodes them.
+"""The wire format in which live nodes send the debugger's trace: their turns and their lost messages.
 
-A *turn* is the handling of one input by one node. The node captures it as a `Note` (a plain tuple), and the reader
-decodes that to a `TurnReport`. Nodes assign no step or message numbers; `cluster.causes` does that when it merges the
-reports of all nodes.
+A *turn* is the handling of one input by one node. It passes through these stages:
+1. The node captures it as a plain tuple (`Note`), which is cheap, and encodes a batch with `encode_turn_reports`.
+2. The supervisor records and forwards the batch without decoding it.
+3. The debugger decodes each turn to a `TurnReport` with `decode_turn_reports`.
+4. `cluster.causes` merges the turns of all nodes, and only then numbers the steps and messages.
 
-Encoded reports are untrusted: invalid input raises only `ProtocolError`.
+Encoded batches are untrusted: invalid input raises only `ProtocolError`.
 """
 
 from __future__ import annotations
@@ -32,8 +34,12 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
     Attributes:
         at_us: The time on the machine's clock.
         now: The time on the node's clock.
-        input: The input handled, or `START` or `RECORD` for the node's first record.
-        fields: The values of all `turns.FIELDS`, or empty if none changed.
+        input: The input handled. An entry that only gives the node's initial state has `START` (a new process) or
+            `RECORD` (tracing began on a running process) instead.
+        fields: The node's Raft state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
+        sent: The messages sent, each with its receiver.
+        writes: The tokens that identify the disk writes that the turn issued.
+        reports: The protocol events that the turn emitted, and the changes to gossip and failure detector state.
     """
 
     at_us: Micros
@@ -58,7 +64,10 @@ class LossReport(msgspec.Struct, frozen=True, array_like=True, tag="l", gc=False
 
 
 class _Packed(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
-    """The wire form of a `TurnReport`. Untagged values are stored with their type names."""
+    """The wire form of a `TurnReport`.
+
+    Inputs and protocol events have no msgspec tag, so each is stored with its class name (`kind`, for the input).
+    """
 
     at_us: Micros
     now: Micros
@@ -122,7 +131,7 @@ def encode_turn_reports(notes: Sequence[Note | LossReport]) -> bytes:
 
 
 def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:
-    """Decode a batch of reports. Raise `ProtocolError`."""
+    """Decode a batch of turns and lost messages. Raise `ProtocolError` if it is malformed."""
     try:
         return [packed if isinstance(packed, LossReport) else _decode_turn(packed) for packed in _decoder.decode(body)]
     except (*UNDECODABLE, KeyError) as error:

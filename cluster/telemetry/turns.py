@@ -1,7 +1,7 @@
 """The records of a debugger trace. In a *turn*, one node handles one input, changes its state and sends messages.
 
 Invariants:
-- Steps are numbered as `sim` counts them. Step 0 is the initial state.
+- A *step* is one event of a run, such as a message delivery, numbered as in `sim`. Step 0 is the initial state.
 - Every message, timer, disk write and request gets an increasing number when it is created.
 - A turn records the number of its trigger, so causality is never inferred from timestamps.
 - Records contain no reference cycles, so the garbage collector need not track them (`gc=False`).
@@ -81,17 +81,16 @@ MESSAGE_KINDS: Final = (
     TIMEOUT_NOW,
     GOSSIP,
 )
-# The inputs other than messages: process start, timer, completed disk write, client request, operator command,
-# resumption after a pause, new nodes, new settings, and the start of tracing on a running node.
-START = "start"
+# The input kinds other than messages.
+START = "start"  # the process started
 TIMER = "timer"
-DISK = "disk"
-REQUEST = "request"
-ORDER = "order"
-WAKE = "wake"
-NODES = "nodes"
-TUNE = "tune"
-RECORD = "record"
+DISK = "disk"  # a disk write completed
+REQUEST = "request"  # a client request
+ORDER = "order"  # an operator command
+WAKE = "wake"  # the process resumed after a pause
+NODES = "nodes"  # new nodes joined the lab
+TUNE = "tune"  # the settings changed
+RECORD = "record"  # tracing began on a running node
 
 _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # type -> (usual name, name as a pre-vote or heartbeat)
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
@@ -174,8 +173,9 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
 
     Attributes:
         input_kind: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
-        trigger: The number of the input.
-        writes: The tokens of the disk writes that it issued. `Persisted` returns the last completed one.
+        trigger: The number of the message, timer, disk write or request that the node handled.
+        writes: The tokens that identify the disk writes that it issued. A later `Persisted` input carries the token of
+            the last completed write.
         reports: The protocol events that it emitted, and the changes to its gossip and failure detector state.
     """
 

@@ -1,7 +1,8 @@
-"""Classifies a failure detector's verdict as correct or a false positive, and measures its detection latency.
+"""Classifies a failure detector's suspicion as correct or a false positive, and measures its detection latency.
 
-Only the supervisor's ground truth is used: process states and blocked links. Suspecting a node that cannot reach the
-observer is correct, even if that node is otherwise healthy.
+A *verdict* is one node's decision to suspect (convict) or clear a peer. It is compared only with the supervisor's
+ground truth: process states and blocked links. Suspecting a node that cannot reach the observer is correct, even if
+that node is otherwise healthy.
 """
 
 from __future__ import annotations

@@ -177,7 +177,7 @@ class LogLine(msgspec.Struct, frozen=True):
 
 
 class Sample(msgspec.Struct, frozen=True, array_like=True):
-    """One point of every series."""
+    """The values of all sparkline metrics at one time."""
 
     at_us: Micros
     ops_per_s: float
@@ -198,7 +198,10 @@ class Totals(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Speed(msgspec.Struct, frozen=True, array_like=True):
-    """A change of pace: at machine time `since_us`, lab time was `lab_us` and began to run at `pace` (0: frozen)."""
+    """A change in the speed of lab time, which runs at `pace` (1: real time, 0: frozen) from machine time `since_us`.
+
+    `lab_us` is the lab time at that moment.
+    """
 
     since_us: Micros
     lab_us: Micros
@@ -244,7 +247,10 @@ class Connectivity(msgspec.Struct, frozen=True, array_like=True):
 
 
 class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
-    """Commit progress of the leader of `term`. Pending writes have made none since `since_us` (0: none pending)."""
+    """Detects stalled commits on the leader of `term`.
+
+    `since_us` is the time since which writes have been pending without `commit` advancing, or 0 if none are pending.
+    """
 
     term: int = 0
     commit: int = 0
@@ -266,7 +272,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     lab: LabOpened | None = None
     now_us: Micros = 0
     nodes: dict[NodeId, NodeView] = {}
-    group: GroupChanged | None = None  # the newest configuration that a leader reported
+    group: GroupChanged | None = None  # the newest cluster membership that a leader reported
     plan: FaultPlan = FaultPlan()
     sides: tuple[tuple[NodeId, ...], ...] = ()
     faults: dict[int, FaultView] = {}

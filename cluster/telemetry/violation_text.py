@@ -12,7 +12,7 @@ _OPERATIONS: Final = {"read": "read {} from {}", "write": "wrote {} to {}", "cas
 
 
 def describe_check(status: LightChanged) -> str:
-    """Return the evidence of a check, shortened if it is about a client's operation."""
+    """Return the text that explains a check's status. A violation by a client's operation gets a short description."""
     detail = status.detail
     if detail is not None and detail.lost and len(detail.values) == 2:
         return _describe_lost_writes(detail)
@@ -23,7 +23,7 @@ def describe_check(status: LightChanged) -> str:
 
 def _describe_lost_writes(detail: ViolationDetail) -> str:
     acknowledged, present = detail.values
-    writer, _, slot = detail.key.rpartition("/")  # slot/RUN/CLIENT.LIFE/SLOT
+    writer, _, slot = detail.key.rpartition("/")  # slot/RUN/CLIENT.INCARNATION/SLOT
     client = writer.rpartition("/")[2].partition(".")[0]
     found = "no value" if present is None else present
     example = f"{client} wrote {acknowledged} to key {slot}, but a later read returned {found}"
@@ -31,7 +31,7 @@ def _describe_lost_writes(detail: ViolationDetail) -> str:
 
 
 def _describe_operation(detail: ViolationDetail) -> str:
-    key = detail.key.rpartition("/")[2]  # RUN/ERA/KEY
+    key = detail.key.rpartition("/")[2]  # RUN/GENERATION/KEY (see `hot_keys`)
     operation = _OPERATIONS[detail.operation].format(" → ".join(map(repr, detail.values)), key)
     node = detail.nodes[0] if detail.nodes else "?"
     return f"{client_of(detail.process)} {operation} on {node}: no linearizable order exists"

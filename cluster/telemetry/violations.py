@@ -1,4 +1,4 @@
-"""Structured details of a violation."""
+"""Structured details of a violation (a failed check), so that no code has to parse its message."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from cluster.core.types import NodeId
 
 
 class ViolationDetail(msgspec.Struct, frozen=True, array_like=True):
-    """The subject of a violation, for code that needs more than its text.
+    """The nodes, key and values involved in a violation.
 
     Attributes:
         nodes: The nodes involved.

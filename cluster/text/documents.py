@@ -58,7 +58,7 @@ class TomlSyntaxError(DocumentError):
 
 
 def parse_toml(text: str) -> dict[str, Any]:
-    """Parse a TOML document. Raise `DocumentError`."""
+    """Parse a TOML document. Raise `DocumentError` if it is malformed or exceeds a limit."""
     import tomllib  # node processes import this module, and read no TOML
 
     last_statement_line = _scan_toml(text)
@@ -108,7 +108,7 @@ def _scan_toml(text: str) -> int:
 
 
 def decode_json(text: str, kind: type[T]) -> T:
-    """Decode one JSON document as `kind`, with all limits. Raise `DocumentError`."""
+    """Decode one JSON document as `kind`. Raise `DocumentError` if it is invalid or exceeds a limit."""
     if not text or text.isspace():
         raise DocumentError(0, "the file is empty")
     data = text.encode()
@@ -122,7 +122,7 @@ def decode_json(text: str, kind: type[T]) -> T:
 
 
 def check_json_structure(data: bytes) -> None:
-    """Check the nesting and the item count of JSON or JSON Lines data. Raise `DocumentError`."""
+    """Raise `DocumentError` if JSON or JSON Lines data exceeds the limit on nesting or item count."""
     structure = _json_structure(data)
     brackets = structure.replace(b",", b"")
     if brackets.find(b"[" * (NESTING_MAX + 1)) >= 0:

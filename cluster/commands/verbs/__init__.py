@@ -1,4 +1,4 @@
-"""The table of all verbs. Each submodule declares one family: its command types, parsers and help.
+"""The table of all verbs (command names). Each submodule declares the types, parsers and help of related commands.
 
 Invariant: the parser accepts only the verbs listed here, and each verb's example parses.
 """

@@ -1,4 +1,4 @@
-"""Client commands: `put`, `get` and `workload`."""
+"""Client commands: `put` and `get` write and read one key, and `workload` sets the rate of the background load."""
 
 from __future__ import annotations
 

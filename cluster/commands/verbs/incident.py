@@ -23,7 +23,8 @@ _FIELD = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 class ResponseCommand(BaseCommand, frozen=True):
     """A fault on the responses to the next `hits` calls from `caller` to `callee`. The calls still take effect.
 
-    If `field` is set, only calls in which it has one of `values` match, and `hits` applies to each value.
+    If `field` is set, only calls whose request field of that name has one of `values` match. `hits` then applies to
+    each value separately.
     """
 
     caller: str
@@ -121,7 +122,7 @@ def _describe_action(action: str, length: str) -> str:
     }[action]
 
 
-def _caller_and_called(line: Line) -> tuple[str, str]:
+def _caller_and_callee(line: Line) -> tuple[str, str]:
     caller = _one_process(line)
     separator = line.take("'>' followed by the process being called")
     if separator.text != ">":
@@ -157,12 +158,12 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
 
 
 def _read_drop_response(line: Line) -> DropResponse:
-    caller, callee = _caller_and_called(line)
+    caller, callee = _caller_and_callee(line)
     return DropResponse(caller, callee, *_parse_call_filter(line))
 
 
 def _read_hold_response(line: Line) -> HoldResponse:
-    caller, callee = _caller_and_called(line)
+    caller, callee = _caller_and_callee(line)
     expected = "a delay such as 800ms"
     hold_us = parse_duration_word(line.take(expected), expected)
     return HoldResponse(caller, callee, hold_us, *_parse_call_filter(line))

@@ -1,4 +1,4 @@
-"""The `keep` command."""
+"""The `keep` command, which lets a lab outlive its dashboard."""
 
 from __future__ import annotations
 

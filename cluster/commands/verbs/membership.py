@@ -1,4 +1,4 @@
-"""Protocol commands: leadership transfer, membership changes and gossip rumors."""
+"""Commands for leadership transfer, membership changes and gossip rumors."""
 
 from __future__ import annotations
 

@@ -38,7 +38,9 @@ _BYTES_PER_S_MAX = 10_000_000_000
 
 
 class Partition(BaseCommand, frozen=True, kw_only=True):
-    """A partition into `sides`. With `one_way` there are two, and only messages from the first to the second are lost.
+    """A network partition that blocks messages between groups of nodes (`sides`).
+
+    With `one_way` there are two sides, and only messages from the first to the second are lost.
 
     A node on no side stays connected to all of them. The target `rest` puts such nodes on a side.
     """
@@ -282,7 +284,7 @@ def _slow(line: Line) -> Latency:
     return line.end_with(Latency(links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us))
 
 
-def _spoil(line: Line) -> RandomLinkFault:
+def _random_link_fault(line: Line) -> RandomLinkFault:
     links = take_links(line)
     word = line.take("a percentage such as 20%")
     chance = read_percent(word.text)
@@ -345,7 +347,7 @@ VERBS = (
     ),
     Verb(
         verb="loss",
-        read=_spoil,
+        read=_random_link_fault,
         usage="loss T 20% · loss A>B 20%",
         group="network",
         lasts=True,
@@ -357,7 +359,7 @@ VERBS = (
     Verb(
         verb="dup",
         aliases=("duplicate",),
-        read=_spoil,
+        read=_random_link_fault,
         usage="dup T 5% · dup A>B 5%",
         group="network",
         lasts=True,
@@ -368,7 +370,7 @@ VERBS = (
     ),
     Verb(
         verb="reorder",
-        read=_spoil,
+        read=_random_link_fault,
         usage="reorder T 10% · reorder A>B 10%",
         group="network",
         lasts=True,

@@ -9,6 +9,8 @@ from cluster.core.types import Micros, NodeId
 
 
 class Pause(NodeCommand, frozen=True, kw_only=True):
+    """Pauses the nodes' processes with SIGSTOP."""
+
     for_us: Micros = 0
 
     def canonical(self) -> str:
@@ -19,6 +21,8 @@ class Pause(NodeCommand, frozen=True, kw_only=True):
 
 
 class Crash(NodeCommand, frozen=True, kw_only=True):
+    """Kills the nodes' processes with SIGKILL. They restart when the fault ends."""
+
     for_us: Micros = 0
 
     def canonical(self) -> str:
@@ -40,11 +44,15 @@ class Resume(NodeCommand, frozen=True):
 
 
 class Restart(NodeCommand, frozen=True):
+    """Restarts crashed nodes from their data on disk."""
+
     def canonical(self) -> str:
         return f"restart {self.targets_text}"
 
 
 class Wipe(NodeCommand, frozen=True):
+    """Erases the disks of crashed nodes."""
+
     def canonical(self) -> str:
         return f"wipe {self.targets_text}"
 

@@ -66,7 +66,7 @@ def _heal(line: Line) -> Heal:
     return line.end_with(Heal(ids=tuple(ids), targets=take_targets(line)))
 
 
-def _reader_without_words(command: Undo | Reset) -> Callable[[Line], Undo | Reset]:
+def _parser_without_arguments(command: Undo | Reset) -> Callable[[Line], Undo | Reset]:
     """Return the parser of a verb that takes no arguments."""
     return lambda line: line.end_with(command)
 
@@ -84,7 +84,7 @@ VERBS = (
     ),
     Verb(
         verb="undo",
-        read=_reader_without_words(Undo()),
+        read=_parser_without_arguments(Undo()),
         usage="undo",
         group="repair",
         danger="none",
@@ -93,7 +93,7 @@ VERBS = (
     ),
     Verb(
         verb="reset",
-        read=_reader_without_words(Reset()),
+        read=_parser_without_arguments(Reset()),
         usage="reset",
         group="repair",
         danger="data",

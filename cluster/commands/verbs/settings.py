@@ -1,7 +1,8 @@
 """The commands that change settings.
 
-`set` changes any protocol setting for a lab's nodes when they next start, or an incident's setting in a run. `tune`
-changes gossip and failure detector settings on running nodes.
+- `set` changes any protocol setting of a lab; each node applies it when it next starts. In an incident run, it changes
+  one of the incident's settings.
+- `tune` changes gossip and failure detector settings on running nodes.
 """
 
 from __future__ import annotations

@@ -1,5 +1,11 @@
-"""The pure script evaluator that `live` and `sim` share. The supervisor and the simulator supply events and time.
+"""Evaluates lab scripts (files of timed commands), identically for the `live` and `sim` commands.
 
-`expectation` decides `expect` lines, `preconditions` and `leader_request` classify the other commands, `schedule`
-computes how long a script runs, `results` collects the outcome of every line, and `verdict` derives the exit code.
+The code is pure: the supervisor or the simulator supplies the events and the time.
+
+- `expectation` decides whether an `expect` command is met.
+- `preconditions` decides whether a command can run.
+- `leader_request` tracks a leadership transfer or membership change until it completes.
+- `schedule` computes how long a script runs.
+- `results` collects the outcome of every line.
+- `verdict` derives the exit code.
 """

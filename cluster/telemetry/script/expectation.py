@@ -1,8 +1,11 @@
-"""Decides `expect` commands from a cluster view and the times of acknowledged writes.
+"""Evaluates `expect` commands against the cluster view and the times of acknowledged writes.
 
-Invariants:
+`expect leader within 2s` is *met* as soon as the condition holds. `expect leader for 2s` is *missed* as soon as it does
+not. The 2 s are the expectation's *window*; at its end, an undecided `within` is missed and an undecided `for` is met.
+
+The conditions are defined as follows:
 - A leader counts only if it runs and reaches a quorum in both directions.
-- A fault counts as soon as it is in force, before the kernel or any node has reported it.
+- A node is down or paused as soon as the fault is injected, before the kernel or any node has reported it.
 - A node is suspected if most other running nodes suspect it, because an isolated node suspects every peer.
 - Writes have stopped after `WRITES_STOPPED_US` (or the whole window, if shorter) without an acknowledgement.
 """
@@ -27,7 +30,7 @@ _JITTER_US: Micros = 25 * MS
 
 
 class ExpectationCheck:
-    """One open expectation.
+    """The evaluation of one `expect` command.
 
     Call `record_write` for every acknowledged write and `evaluate` after every change, until it returns a result or the
     deadline passes. Then `conclude` gives the result. Roles are resolved once, at the start; a role that matches no

@@ -3,7 +3,7 @@
 Invariants:
 - A transfer is done when its target leads, not when the old leader accepts it. An accepted transfer is not sent again,
   because the leader rejects writes while it transfers.
-- A membership change is done when it is committed. If it is lost with its leader, it is sent to the next one.
+- A membership change is done when it is committed. If a leader change discards it, it is sent to the new leader.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from cluster.telemetry.durations import format_duration
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
 
-# For leader requests, `put` and `get`.
+# The timeout of a leader request, and of the `put` and `get` commands.
 COMMAND_TIMEOUT_US: Micros = 4 * SECOND
 RETRY_US: Micros = 50 * MS
 
@@ -24,10 +24,13 @@ LeaderCommand = model.Transfer | model.Add | model.Remove | model.Replace
 
 
 class LeaderRequest:
-    """The state of one resolved command.
+    """The progress of one leader command, whose roles have been resolved to nodes. It performs no I/O.
 
-    Until `evaluate` returns a result, the caller sends `order` to `recipient` whenever there is one, and reports what
-    happened through the `record_*` methods. After `COMMAND_TIMEOUT_US`, `conclude` gives the result.
+    The caller repeats these steps until `evaluate` returns a result:
+    1. If `recipient` returns a node, send `order` to that node and call `record_sent`.
+    2. When the node responds, call `record_accepted` or `record_refused`.
+
+    If there is no result after `COMMAND_TIMEOUT_US`, the caller gets one from `conclude`.
     """
 
     def __init__(self, command: LeaderCommand) -> None:

@@ -1,8 +1,7 @@
-"""Decides whether a command can run, from the state that the supervisor or the simulator passes in.
+"""Checks the preconditions of lab commands such as `restart` and `heal`, for the supervisor and the simulator.
 
-Every function raises `UsageError` for a command that is rejected and `Needless` for one whose goal already holds.
-Restarting or healing a group such as `all` is needless if nothing is wrong; naming a healthy node is rejected, because
-it is probably the wrong node.
+The functions raise `UsageError` to reject a command, and `Needless` if its goal already holds, which is not a failure.
+For example, if no node is down, `restart all` is needless, but `restart n3` is rejected: n3 is probably the wrong node.
 
 `requested` is the command as typed, and `resolved` the same command with node names in place of roles.
 """
@@ -23,7 +22,7 @@ _GROUPS = frozenset(("followers", "minority", "majority", "rest", "all"))
 
 
 def select_stop_targets(fault: model.Pause | model.Crash, down: Container[NodeId]) -> tuple[NodeId, ...]:
-    """Return the targets of a resolved pause or crash that have a process."""
+    """Return the targets of a resolved pause or crash that are not already down."""
     targets = tuple(node for node in fault.targets if node not in down)
     if not targets:
         raise UsageError(f"{_with_verb(fault.targets)} already down")

@@ -1,8 +1,9 @@
-"""Collects the outcome of every script line.
+"""Collects the outcome of every line of a lab script, for the report and the exit code.
 
-A line may be executed many times: `every` repeats it, and `sim` runs it in many seeds. In both cases, a line is missed
-if any execution missed. Otherwise it succeeded if any execution did, because a role such as `leader` may match no node
-at some moment by chance.
+A line may be executed many times: `every` repeats it, and `sim` runs it in many seeds. Its overall outcome is:
+- missed, if it is an `expect` and the condition was not met in at least one execution;
+- otherwise successful, if at least one execution succeeded. The others may have been rejected by chance, for example
+  because there was no `leader` at that moment.
 """
 
 from __future__ import annotations

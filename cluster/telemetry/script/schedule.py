@@ -1,4 +1,4 @@
-"""Computes how long a script runs."""
+"""Computes when the lines of a lab script are due, and how long a run of the script lasts by default."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ AFTERMATH_US: Micros = 3 * SECOND
 
 
 def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
-    """Return a run length that covers every expectation window and every bounded repetition."""
+    """Return a run length that lets every `expect`, and every `every` with a `for` limit, finish."""
     ends_us = [
         first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Every) else 0)
         for line in lines
@@ -24,7 +24,7 @@ def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
 
 
 def first_result_due_us(line: ScriptLine) -> Micros:
-    """Return the time at which the line starts, or at which its first expectation window ends."""
+    """Return the earliest time at which to expect a result: the line's start, plus the time limit of an `expect`."""
     command = executed_command(line.command)
     return line.at_us + (command.window_us if isinstance(command, model.Expect) else 0)
 

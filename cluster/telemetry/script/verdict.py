@@ -28,7 +28,12 @@ class RunVerdict(msgspec.Struct, frozen=True):
 def derive_verdict(
     lines: Sequence[LineResult], *, violated: bool, environment: str = "", unknown: str = ""
 ) -> RunVerdict:
-    """Return the most severe finding.
+    """Return the exit code and reason for the first of these that applies.
+
+    1. `VIOLATION`: an `expect` was missed, or a safety check failed.
+    2. `ENVIRONMENT`: the environment failed.
+    3. `UNKNOWN`: the checks are inconclusive, or a script line never succeeded.
+    4. `PASS`.
 
     Args:
         violated: Whether a safety check failed.
