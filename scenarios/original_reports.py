@@ -25,7 +25,7 @@ class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         n: The incident number.
         family: The group under which the original reports list the incident.
-        report: The original report (TOML key "report"). Its `issue` is the title.
+        report: The original report (TOML key "seed"). Its `issue` is the title.
     """
 
     n: int

@@ -47,7 +47,8 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
     """Arm a failpoint to perform `action` at its `nth` hit.
 
     Attributes:
-        hold: Earlier hits (all, or this many) wait for the nth, so that all are in the window at once.
+        hold: Makes earlier hits wait for the nth, so that the action affects them too. True holds all of them; a
+            number holds only that many.
         step: The index of the fault, which `FailpointFired` echoes.
         ms: The duration of a `delay` action.
         field: If set, the action applies only to hits whose value of this field is a key of `hits_left`.

@@ -2,7 +2,7 @@
 
     at 6 ack                             # seconds after the page
     at 20 pin history/w1                 # pin a log file as evidence
-    at 25 diagnose expired_lock          # a root cause's id or letter, or a phrase that only one contains
+    at 25 diagnose expired_lock          # a root cause's id or letter, or a phrase unique to its text
     at 27 note w1 paused with the lock   # the summary of the post-mortem
     at 28 hint                           # each hint costs points
     at 30 mitigate fencing on            # change a setting of the service
@@ -12,8 +12,6 @@
 
 `console` performs the parsed actions, and `queries` handles read-only commands such as `log`. All errors in a script
 are reported together, each with its location, before the drill starts.
-
-All errors in a script are reported together, each with its location, before the drill starts.
 """
 
 from __future__ import annotations
@@ -114,7 +112,10 @@ def command_name(word: str) -> str:
 
 
 def parse_drill_script(text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice]) -> tuple[DrillAction, ...]:
-    """Parse the script `name` and sort its actions by time. Raise `UsageError` with one line per invalid command."""
+    """Parse the script `name`. Raise `UsageError` with one line per invalid command.
+
+    The actions are sorted by `at_s`. It is 0 for `batch N` actions, so they stay at the front, in file order.
+    """
     actions = list[DrillAction]()
     errors = list[str]()
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):

@@ -1,4 +1,8 @@
-"""Evaluates an incident's alert rules against the records of the running batch, as they are written."""
+"""Pages a drill's trainee when one of the incident's alert rules fires.
+
+The rules are evaluated against the records of the running batch (one run of the service's workload) as they are
+written. Baseline batches, which run before the incident starts, supply the normal values that some rules compare with.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,7 @@ class AlertMonitor:
         self._ended_ns = at_ns
 
     def add_records(self, records: RecordLines) -> None:
-        """Feed new lines of a process's history, trace or effects file to every rule."""
+        """Feed new lines of a process's history, trace or ledger file to every rule."""
         folder, _, name = records.file.partition("/")
         for line in records.lines:
             record = read_record(folder, name.removesuffix(".jsonl"), line)

@@ -1,4 +1,8 @@
-"""Builds the service's change log: the trainee's mitigations and restarts, and the settings changed by releases."""
+"""Builds the change log that a drill's trainee can consult to see what was recently changed in the service.
+
+It lists the trainee's own mitigations and restarts, and releases: setting changes that the trainee did not make. They
+are found by comparing the settings of consecutive batches (runs of the service's workload).
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """The interface between a drill session and the service that the trainee operates.
 
-`IncidentDriver` implements it with one incident run per batch, and `LabDriver` with one long-lived Raft cluster.
+A drill consists of batches: periods of the service's workload that are scored separately. `IncidentDriver` runs the
+incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed time per batch.
 
 Invariant: a driver pages the trainee only when an alert rule fires on measured values, never on a schedule.
 """

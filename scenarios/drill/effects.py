@@ -1,7 +1,10 @@
 """Stores the measured effect of each mitigation of an incident, and the incident's minimal fix.
 
 `faultline matrix SLUG --save` takes the measurements. The debrief shows them, and `plan` uses them to find settings
-that a release can change without affecting the incident.
+that a drill can change as decoys, without affecting the incident.
+
+A measurement has two numbers: the violation count, and the served share, which is the completed work relative to the
+fixed variant.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -60,7 +63,7 @@ class Effects(msgspec.Struct, frozen=True):
     Attributes:
         unmitigated: The broken variant.
         single_settings: The broken variant with one setting changed at a time.
-        minimal_fix: The minimal fix; empty if none was found.
+        minimal_fix: The smallest set of setting changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
         harmless: Settings that have no effect on their own and do not interfere with the fix.
         repeat_violations: The violations in repeated runs of the broken variant. A count in their range is noise.

@@ -253,7 +253,7 @@ def due_now(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: 
 def next_due_incident(
     specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float, tie_breaker: int
 ) -> IncidentSpec:
-    """Pick the incident to practise next; `tie_breaker` breaks ties.
+    """Pick the incident to practise next. `tie_breaker` selects among equally suitable incidents.
 
     Due and unpractised incidents come first. Among them, prefer a different family from the last drill, and then the
     most overdue.

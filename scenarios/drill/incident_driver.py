@@ -1,4 +1,7 @@
-"""The driver for incident drills: each batch is one run of the incident, checked by its oracle.
+"""The `Driver` that runs the service in a drill of a catalog incident, and applies the trainee's changes to it.
+
+Each batch of the drill is one run of the incident, checked by its oracle. Baseline batches run before the incident
+starts, and affected batches after it.
 
 Invariants:
 - A live setting changes immediately; any other setting changes with the next batch.

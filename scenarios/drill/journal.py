@@ -1,4 +1,8 @@
-"""The shared state of a running drill: its clock, the current batch and everything that has happened so far."""
+"""The shared state of a running drill: its clock, the current batch and everything that has happened so far.
+
+A batch is one run of the service's workload. The session, the `Driver` that runs the batches, and the `Console` that
+performs the trainee's actions all use the same `Journal`.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ class Journal:
     Attributes:
         current: The batch that is running, or the last one that ran.
         running: Whether `current` is running.
-        batch_began_s: When the latest run started, on the monotonic clock; 0 before the first.
+        batch_began_s: When the latest batch started, on the monotonic clock; 0 before the first.
         observations: What the trainee can see of each completed batch. Only the last one keeps its log lines.
         paged: Set once the first alert has fired.
     """
@@ -46,7 +50,7 @@ class Journal:
 
     @property
     def batch_offset_s(self) -> float:
-        """Seconds from the start of the drill to the start of the latest run."""
+        """Seconds from the start of the drill to the start of the latest batch."""
         return self.batch_began_s - self._began_s
 
     @property

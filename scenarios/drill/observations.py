@@ -97,7 +97,7 @@ class BatchObservation(msgspec.Struct, frozen=True):
     def matching(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
         """Return the lines whose text or process name contains `phrase`, ignoring case, optionally of one process.
 
-        Without any filter, `steady` lines are left out.
+        Without any filter, periodic lines are left out.
         """
         phrase = phrase.strip("/\"'“” ").lower()
         if not phrase and not process:

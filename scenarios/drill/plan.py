@@ -1,4 +1,7 @@
-"""Plans a drill: its batches, its releases (setting changes that the trainee did not make) and its candidate causes.
+"""Plans an on-call drill from an incident spec, a seed and a difficulty level.
+
+A plan lists the batches to run, the candidate root causes to offer, and the releases. A release is a setting change
+that the trainee did not make, like a deployment by another team.
 
 Invariants:
 - The same incident spec, seed and level give the same plan.

@@ -1,4 +1,7 @@
-"""The log of a drill and its score. Scoring is a pure function of the log and the incident spec.
+"""Defines the log of a drill, and computes the trainee's score as a pure function of the log and the incident spec.
+
+The log holds the alerts, the trainee's actions and the result of each batch (one run of the service's workload). The
+score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
 
 Invariants:
 - Batches that started before the trainee could have read the page do not count against the trainee.

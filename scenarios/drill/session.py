@@ -1,7 +1,7 @@
-"""A drill session: schedules the batches of a drill and is the interface that user interfaces work with.
+"""`DrillSession`: runs an on-call drill batch by batch, and is the object through which user interfaces control it.
 
-The session delegates to three collaborators: a `Driver` runs the service, a `Console` performs the trainee's actions
-and a `Journal` records what happened. `factory.create_session` assembles them.
+A batch is one run of the service's workload. The session has three collaborators: a `Driver` runs the service, a
+`Console` performs the trainee's actions and a `Journal` records what happened. `factory.create_session` assembles them.
 """
 
 from __future__ import annotations

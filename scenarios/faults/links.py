@@ -1,7 +1,8 @@
-"""Link faults: sends versioned rules to the injectors that control the links, and waits for their acknowledgements.
+"""Starts and ends the network faults of an incident run, such as partitions, latency and message loss.
 
-An injector (`LinkInjector`) is a proxy, or a built-in cluster whose servers apply link faults themselves. A step is one
-fault of an incident run (`scenarios.faults.log`).
+A step (`FaultStep`) is one fault of the run. When a step starts or ends, `LinkFaults` sends a new version of the link
+rules to the affected injectors and waits for their acknowledgements. An injector (`LinkInjector`) is a proxy, or a
+built-in cluster whose servers apply link faults themselves.
 
 Invariant: a step has started when every affected injector has applied it, and has ended when all have removed it. With
 no affected injector both happen immediately, so a variant that lacks the link still logs the same faults.

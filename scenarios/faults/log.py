@@ -1,4 +1,4 @@
-"""Fault steps and their log, `faults.jsonl`.
+"""Defines `FaultStep`, and writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
 A step is one fault of an incident run, from the spec or from the user. Each line of the log has one of these phases:
 - "chosen": the user approved the step in a manual run.
@@ -8,8 +8,8 @@ A step is one fault of an incident run, from the spec or from the user. Each lin
 
 Invariants:
 - The log records what happened, not what was requested: a step that never took effect has no "landed" line.
-- Two variants are comparable only if their logs are equal without timestamps and sorted by step (`comparable_log`).
-  The file itself is in time order, which can vary between runs for overlapping steps.
+- The file is in time order, which can vary between runs for overlapping steps. To check that two runs had the same
+  faults, compare their `comparable_log`, which sorts by step and omits timestamps.
 - Steps that are still active when the run ends are logged as ended, so the run's length does not affect comparison.
 """
 
@@ -177,7 +177,7 @@ class FaultLog:
 
 
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:
-    """Return the fault log in a form that is comparable between runs: sorted, untimed, and divided by `scale`."""
+    """Return the fault log sorted by step, without run-specific fields, and with durations divided by `scale`."""
     lines = [
         {field: value for field, value in line.data.items() if field not in _RUN_SPECIFIC_FIELDS}
         for line in records.fault_log()

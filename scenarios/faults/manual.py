@@ -1,4 +1,6 @@
-"""Executes the user's commands during an incident run, as fault steps that are handled like the spec's own.
+"""Executes the commands that the user enters during an incident run, such as `pause w1`, `heal` or `set fencing on`.
+
+A fault command becomes a `FaultStep`, which is injected and logged like a fault from the incident spec.
 
 Invariants:
 - A fault is logged only when the kernel, a link injector or the process confirms it.

@@ -1,6 +1,7 @@
-"""Schedules the fault steps of a run, and passes each to the process, link or clock handler when it is due.
+"""Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-A step is one fault of an incident run (`scenarios.faults.log`).
+A step (`FaultStep`) is one fault of the run. It starts at a given time, on a trace event, or when a process reaches a
+failpoint (a named place in its code). In a manual run, the user must first approve each step of the spec.
 
 Invariants:
 - A failpoint step is armed before the workload starts, and the process performs it. This module starts all others.
@@ -40,7 +41,7 @@ def _resolve_to_itself(word: str) -> tuple[str, ...]:
 
 
 def _do_nothing(process: str, message: object) -> None:
-    """Serve as the default actuator for timelines without skew or failpoint steps."""
+    """Ignore a request. This is the default for `Actuators.skew` and `Actuators.arm`."""
 
 
 def _trigger_of_step(step: FaultStep) -> tuple[object, ...]:

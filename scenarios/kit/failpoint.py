@@ -1,5 +1,8 @@
 """Failpoints: named places in the code under test where a process pauses, kills or delays itself.
 
+The runner arms a failpoint by sending an `Arm` message with the action to perform. A hit is one pass through the
+failpoint, and the message selects the hits that trigger the action.
+
 Invariants:
 - A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs
   first, so the fault hits its window even on a slow machine. Only `delay` blocks one task and lets the others run.

@@ -1,7 +1,7 @@
-"""Keeps a ledger consistent with a SQLite database, using the transactional outbox pattern.
+"""Keeps a service's ledger (`scenarios.kit.ledger`) consistent with its SQLite database, with a transactional outbox.
 
-Insert an entry in the transaction of each effect, and append it to the ledger right after the commit. Do not await
-anything in between, so that entries reach the ledger in row order.
+The outbox is the table `entries`. Insert an entry in the transaction of each side effect, and append it to the ledger
+right after the commit. Do not await anything in between, so that entries reach the ledger in row order.
 
 Invariants:
 - An entry commits or rolls back together with its effect.
@@ -40,7 +40,10 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 def insert_entry(db: sqlite3.Connection, kind: str, line: dict[str, Any], lookup_key: str | None = None) -> Entry:
-    """Insert an entry; call this inside the effect's transaction. `lookup_key` is an optional lookup key."""
+    """Insert an entry; call this inside the effect's transaction.
+
+    `lookup_key`, such as an order ID, is stored in the column `about`, so that the service can query its entries.
+    """
     values = (kind, lookup_key, msgspec.json.encode(line))
     return Entry(
         kind, line, db.execute("INSERT INTO entries (kind, about, line) VALUES (?, ?, ?)", values).lastrowid or 0

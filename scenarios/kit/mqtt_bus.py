@@ -1,4 +1,7 @@
-"""The `Bus` implementation for MQTT. QoS 1 and 2 use a persistent session named after the process."""
+"""The MQTT implementation of the message bus interface `scenarios.kit.bus.Bus`.
+
+With QoS 1 or 2, it uses a persistent session named after the process, so that subscriptions survive a restart.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """Selects the RPC responses that a proxy drops or delays, by matching requests and tracking their IDs. Does no I/O.
 
-A fault claims a request when the request matches it. The proxy then drops or delays that request's response.
+A `ResponseFault` describes which requests to affect. When a request matches, the fault claims it: the proxy notes the
+request's ID, and later drops or delays the response with that ID.
 
 Invariants:
 - The request is always forwarded and takes effect, whatever happens to its response.

@@ -1,4 +1,4 @@
-"""The `Bus` implementations for Redis: streams and pub/sub."""
+"""The Redis implementations of the message bus interface `scenarios.kit.bus.Bus`: streams and pub/sub."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ class _RedisBus:
 
 
 class StreamBus(_RedisBus):
-    """A QoS 1 bus with one Redis stream per topic and one consumer group per process."""
+    """An at-least-once (QoS 1) bus with one Redis stream per topic and one consumer group per process.
+
+    With `auto_ack`, a message is acknowledged when it is read, so a crash before it is processed loses it.
+    """
 
     def __init__(self, url: str, prefix: str, name: str, *, auto_ack: bool) -> None:
         super().__init__(url, prefix)
@@ -55,7 +58,7 @@ class StreamBus(_RedisBus):
 
 
 class PubSubBus(_RedisBus):
-    """A QoS 0 bus on Redis pub/sub."""
+    """An at-most-once (QoS 0) bus on Redis pub/sub. Only connected subscribers receive a message."""
 
     def __init__(self, url: str, prefix: str) -> None:
         super().__init__(url, prefix)

@@ -142,7 +142,7 @@ class RpcClient:
         """Call `method` once with `args`. `within_ms` is the timeout, including connecting; None waits indefinitely.
 
         Raises:
-            Unreached: The connection failed, so the call was not sent.
+            RequestNotSent: The connection failed, so the call was not sent.
             OutcomeUnknown: The call timed out, or the connection closed before the response arrived.
         """
         try:

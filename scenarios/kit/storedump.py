@@ -1,4 +1,6 @@
-"""An observer process that dumps the on-disk state of ring store nodes to its ledger.
+"""An observer process that copies the on-disk data of ring store nodes to its ledger, for the oracle to check.
+
+The ring store is the built-in Cassandra-style database.
 
 Process arguments: `nodes`, and `at_ms`, the delay after the start of the run. The backend must be named `db`.
 

@@ -39,7 +39,7 @@ class Traffic:
             history.info(index, "send", "no response from the upstream service")
 
     async def send_steadily(self, gateway: str, user: str, pipelines: list[list[str]], duration_ms: float) -> None:
-        """Send the pipelines in `pipelines` one at a time, spread evenly over `duration_ms`.
+        """Send the pipelines one at a time, spread evenly over `duration_ms`.
 
         After a slow response the pace stays the same, because catching up would cause a burst.
         """

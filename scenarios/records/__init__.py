@@ -1,4 +1,7 @@
-"""The records of a run. This is the API for an incident's `oracle.py`, which may read nothing else."""
+"""Reads the files that an incident run recorded: ledgers, client histories, traces and the fault log.
+
+This is the API for an incident's `oracle.py`, which may read nothing else. `reader` describes the files.
+"""
 
 from __future__ import annotations
 

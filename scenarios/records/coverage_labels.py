@@ -1,4 +1,4 @@
-"""Maps the labels of oracle conditions to and from their released JSON keys, using `coverage_labels.toml`.
+"""Translates between the displayed and the stored names of an oracle's conditions, using `coverage_labels.toml`.
 
 An oracle reports conditions, such as "the network was partitioned", that a run must meet to pass. A label is the text
 that users see. Its key in a verdict's JSON keeps the wording of the first release, so that scripts keep working.

@@ -1,7 +1,8 @@
-"""Freezes and resumes a whole incident run, and prompts the operator in a manual run.
+"""Freezes and resumes a whole incident run, and prompts the operator (the user) in a manual run.
 
-A manual run freezes when a fault of the spec is due, and asks the operator what to inject. That prompt is called a
-question here. A step is one fault of the run (`scenarios.faults.log`).
+A freeze stops the run's processes together with its clock. A manual run freezes whenever a fault of the spec is due,
+and asks the operator what to inject. That prompt is called a question here. A step (`FaultStep`) is one fault of the
+run.
 
 Invariants:
 - The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
@@ -130,7 +131,7 @@ class RunFreezer:
         self._record_phase("stands", asks=pending_faults)
 
     def handles(self, text: str) -> bool:
-        """Return whether a client's line is for `answer`: a question is open, or the line is a freeze or a resume."""
+        """Return whether to pass a command line to `answer`: a question is open, or it is `FREEZE` or `RESUME`."""
         return self.has_question or text in (FREEZE, RESUME)
 
     def _set_frozen(self, *, frozen: bool) -> str:
@@ -223,5 +224,5 @@ class RunFreezer:
 
 
 def _fault_identity(step: FaultStep) -> tuple[str, str, str]:
-    """Return a key that is shared by all steps of one planned fault that moves from process to process."""
+    """Return a key that is equal for all steps of a fault that affects several processes one after another."""
     return (step.fault.do, step.fault.on, step.fault.why)

@@ -68,7 +68,7 @@ class Orchestrator:
     """Tracks which processes are ready, armed and done, and routes their messages to the fault timeline.
 
     Args:
-        supervisor, faults, phases: The record files of the same names.
+        supervisor, faults, phases: The run's files `supervisor.jsonl`, `faults.jsonl` and `phases.jsonl`.
         failpoints: The failpoints that an operator may arm.
         freeze_options: Enables freezing. None for a run that cannot be frozen.
         waits_for_go: Whether to delay the workload until an attached client sends `GO`.

@@ -1,8 +1,12 @@
-"""The backend servers of one run. They are prepared here before any fork, and started by the orchestrator.
+"""Prepares and controls the backend servers of one incident run, such as Redis or a built-in Raft cluster.
+
+The servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind.
+Their ports and directories are allocated here before any fork; the orchestrator starts the processes.
 
 Invariants:
-- A backend given by URL has no servers here. One given by a program name uses that program for its servers.
-- Servers are identified by process name. Everything specific to a kind of server is in its `Group`.
+- A backend given as `--backend NAME=URL` is already running, and has no servers here.
+- A backend given as `--backend NAME=PROGRAM` runs that substitute program as its servers.
+- Servers are identified by process name.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Writes trace files for servers that cannot write their own, in the format that incident processes use.
 
-A trace is self-reported, so it is used for coverage and display but never to establish a violation.
+A trace holds the events that a process reports about itself. Oracles use it to check that a run exercised the failure,
+and the dashboard displays it, but it never establishes a violation.
 """
 
 from __future__ import annotations

@@ -17,8 +17,14 @@
     on = "fault:pause"
     says = "w1 is paused, but its locks keep expiring."
 
-`on` is one of: `begin`; `window` (the window opened); `fault:TYPE` and `after:TYPE` (the fault started or ended); a
-source as in `[view]` (its first record); `counter > 1` (a test of the large number); `verdict:FAIL`; `verdict:PASS`.
+`on` is the caption's trigger:
+- `begin`: the workload started.
+- `window`: the period in which a fault causes violations (`[window]`) began.
+- `fault:TYPE`, `after:TYPE`: a fault of this type started or ended.
+- A record source as in `[view]`, such as `ledger/payd:charged`: its first record arrived.
+- `counter > 1`: the large number meets this test.
+- `verdict:FAIL`, `verdict:PASS`: the run ended with this verdict.
+
 The text of a caption may contain {number} for the large number, and {bad} for the number of violations.
 
 Invariants:

@@ -87,8 +87,10 @@ class Fault(SpecTable, frozen=True, kw_only=True):
         hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the fault affects them too.
             True holds all of them; a number holds only that many, the last ones before the nth hit.
         where: Restricts the fault to requests or failpoint hits in which one field has one of the given values.
+        method: Restricts a response fault to one RPC method.
         hits: How many times the fault applies for each value of `where`.
-        in_turn: `target` is a `[[proc]]` with a `count`; each further trigger event hits its next process.
+        in_turn: Applies the fault to one process after another, one per trigger event. `target` must then be a
+            `[[proc]]` with a `count`.
         skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
         when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
         why: The real-world event that the fault represents, for display.

@@ -1,8 +1,13 @@
-"""The `[[link]]` tables of an incident spec, link targets, and the rules that active faults impose on each link.
+"""The `[[link]]` tables of an incident spec, which declare the network paths on which faults can be injected.
 
 A link is the network path from one named process to another. Faults on it are injected either by a proxy (from a
 process to a server, between two processes, or between external etcd members) or by the servers of a built-in cluster
-themselves. A link target is the `target` of a link fault: `A B | C D` or `A > B`. All functions are pure.
+themselves.
+
+This module provides pure functions that:
+- parse a link target, the `target` of a link fault: `A B | C D` (between two groups) or `A > B` (one direction);
+- combine the active faults into one `LinkRule` per link;
+- plan the proxies that a run needs.
 
 Invariants:
 - `rules_by_link` depends only on the set of active faults, not on their order.

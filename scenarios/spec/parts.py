@@ -1,7 +1,9 @@
 """Building blocks shared by the tables of an incident spec: the base struct, names, triggers and durations.
 
-Invariant: a duration is a number of milliseconds, a setting whose name ends in `_ms`, or such a setting times a number.
-Every duration is multiplied by the run's time scale.
+A trigger names the failpoint or trace event, and the process, that starts a fault or another process.
+
+A duration is a number of milliseconds (`900`), a setting whose name ends in `_ms` (`ttl_ms`), or such a setting times a
+number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale.
 """
 
 from __future__ import annotations

@@ -1,5 +1,8 @@
 """The `[view]` and `[window]` tables of an incident spec: how the dashboard displays the incident's records.
 
+A record is one JSON line in a process's ledger, history or trace file. A view is usually a table with one row per item,
+such as an order. Each column summarizes the records of one source, written `FOLDER[/PROCESS]:KIND`. For example:
+
     [view]
     title = "orders"
     rows = "order"                      # the record field that identifies a row

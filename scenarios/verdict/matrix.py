@@ -1,7 +1,8 @@
 """Plans the runs of `faultline matrix` and formats their results.
 
-The matrix has the broken variant, one run per single changed setting, and the fixed variant. If the spec crosses two
-settings (`scenarios.spec.matrix`), every combination of their values also runs, and is shown in a table.
+The command shows which settings fix an incident. It runs the broken variant, the fixed variant, and the broken variant
+with one setting changed at a time. If the spec's `[matrix]` names two settings (`scenarios.spec.matrix`), every
+combination of their values also runs, and the results are shown in a cross table.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ class Table(msgspec.Struct, frozen=True):
 
     Attributes:
         rows, columns: The names of the two settings.
-        caption: The caption.
+        caption: The text above the table.
         footnote: The footnote for the starred cells.
     """
 

@@ -1,6 +1,11 @@
-"""Evaluates metric expressions and alert rules over a run's records. `scenarios.spec.alerts` defines the syntax.
+"""Computes metrics from the records of an incident run, and decides when the spec's alert rules fire.
 
-A finished run is replayed in time order, with the rules evaluated ten times per second.
+An alert rule tests a metric expression, such as `count S - count T`. Each function call in the expression is called a
+term (unrelated to Raft terms). It reads the records of a source, such as `ledger/payd:charged`. `scenarios.spec.alerts`
+defines the syntax.
+
+A `Metric` computes one term, and an `AlertEvaluator` combines the terms of one rule. A finished run is replayed in time
+order, with the rules evaluated ten times per second.
 """
 
 from __future__ import annotations
@@ -33,13 +38,14 @@ class SourceRecord(msgspec.Struct, frozen=True):
 
 
 class Metric:
-    """Computes one term of a metric expression incrementally."""
+    """Base class that computes one term, a record at a time. `began_ns` is the start of the workload."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         self.term = term
         self.began_ns = began_ns
 
     def add(self, record: SourceRecord) -> None:
+        """Pass a record to `add_primary` or `add_other` if it belongs to one of the term's sources."""
         if matches_source(self.term.of, record):
             self.add_primary(record)
         for other in self.term.others:
@@ -64,7 +70,13 @@ class Metric:
 
 
 class _Count(Metric):
-    """Implements `count`, `sum`, `newest`, `silence` and `share`."""
+    """Computes the functions that need only running totals.
+
+    - `count`: the number of records.
+    - `sum`, `newest`: the sum or the latest value of a numeric field.
+    - `silence`: the seconds since the last record, or since the workload began if there is none.
+    - `share`: the number of records as a percentage of the number in another source.
+    """
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -99,7 +111,7 @@ class _Count(Metric):
 
 
 class _GroupCounts(Metric):
-    """Implements `most` and `surplus`."""
+    """Groups records to compute `most` (the largest group's size) or `surplus` (all but one record of each group)."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -115,7 +127,10 @@ class _GroupCounts(Metric):
 
 
 class _Distinct(Metric):
-    """Implements `distinct`."""
+    """Computes `distinct`: the number of groups in which processes disagree on the latest value of a field.
+
+    A value is attributed to the process in the record's `by` field, or else to the process that wrote the record.
+    """
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -130,7 +145,10 @@ class _Distinct(Metric):
 
 
 class _Outstanding(Metric):
-    """Implements `lacking` and `oldest`: tracks the keys that have no follow-up record yet."""
+    """Tracks the keys, such as order IDs, that occur in the main source but not yet in any of the other sources.
+
+    `lacking` counts the keys that have waited at least `after_s`. `oldest` is the longest current wait in seconds.
+    """
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -152,7 +170,10 @@ class _Outstanding(Metric):
 
 
 class _Stale(Metric):
-    """Implements `stale`. It compares with the values at request time, since a write can overtake a response."""
+    """Computes `stale`: the number of reads that returned a lower value than one that had already been written.
+
+    Only writes recorded before the read was sent count, because a read need not see a concurrent write.
+    """
 
     def __init__(self, term: Term, began_ns: int) -> None:
         super().__init__(term, began_ns)
@@ -203,7 +224,13 @@ def matches_source(of: ConditionedSource, record: SourceRecord) -> bool:
 
 
 class AlertEvaluator:
-    """Evaluates one alert rule over one run. `baseline` is needed only by a rule that compares against one."""
+    """Evaluates one alert rule over one run. Pass it the records with `add`, and call `check` periodically.
+
+    Args:
+        began_ns: The start of the workload.
+        scale: The run's time scale, the factor by which the incident's durations are multiplied.
+        baseline: The metric's value in a healthy run. Only a rule with the key `against` needs it.
+    """
 
     def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, baseline: Value = None) -> None:
         self.alert = alert

@@ -1,4 +1,8 @@
-"""Compares finished runs with their expected verdicts, and formats runs and incident specs as text and JSON."""
+"""Builds the text and JSON that the command line prints about incidents: run results, the incident list and specs.
+
+It also checks whether runs had the expected verdicts: `compare_pair` for `faultline pair`, and `check_case` for
+`faultline meta`.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
 """Computes what the demo screen shows for a run: the headline number and the current caption.
 
+The headline number is the impact shown in large digits, such as the number of customers charged twice. The spec's
+`[demo]` table defines it, and gives each caption a trigger (see `scenarios.spec.demo`).
+
 Invariants:
 - Both derive from the records so far and from the verdict, never from which variant is running.
 - A caption stays long enough to be read, and later ones queue behind it. When the run ends, the last one is shown.
@@ -46,7 +49,7 @@ def _column_total(run: RunView, number: HeadlineNumber) -> int | None:
 
 
 def current_caption(run: RunView, demo: DemoSpec, rule: str) -> str:
-    """Return the current caption, or "" before the first. Its `{bad}` is the number of violations of `rule`."""
+    """Return the current caption, or "" before the first. Replace `{bad}` with the violation count of `rule`."""
     caption = _select_caption(run, demo)
     if caption is None:
         return ""

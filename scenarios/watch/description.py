@@ -1,4 +1,8 @@
-"""Builds the `RunDescription` that a run sends first, and loads a finished run as the messages of a live one."""
+"""Builds the messages (`scenarios.watch.messages`) from which a UI displays an incident run.
+
+`describe_run` builds the first message of every run. `load_updates` rebuilds all messages of a finished run from its
+directory, so that the UI can show it like a live one.
+"""
 
 from __future__ import annotations
 
@@ -68,7 +72,7 @@ def _rows(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
 
 
 def load_updates(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
-    """Return all messages of a recorded run. Raise `RecordsBroken` or `UsageError` for an invalid run directory."""
+    """Return all messages of a recorded run. Raise `RecordsDamaged` or `UsageError` for an invalid run directory."""
     with in_use(run_dir):
         return _read_messages(spec, run_dir)
 

@@ -1,14 +1,18 @@
 """Compares the broken and fixed runs of an incident, and selects the rows and columns that explain the verdicts.
 
-The rows, columns and counters are those of the incident's `[view]` table. The UI shows the result as "broken → fixed".
+The dashboard shows each run as a table with counters, defined by the spec's `[view]` (see `scenarios.spec.view`). A
+column's `bad` and `good` tests rank each value as bad, neutral or good. `compare_runs` reduces the two tables to a few
+"broken → fixed" pairs:
 
-Selection rules:
-- The incident spec ranks each value as bad, neutral or good. A column is decisive if some rows rank higher in the
-  fixed run and none ranks lower.
-- Similar rows are merged. A value that is bad in both runs is attributed to the fault, not to the settings.
-- If the fixed run passed, a value that is bad only there is shown as neutral.
-- A column that must equal another column (`same_as`) is shown next to it. Alone, `x ✖ → x ✓` would mean nothing.
-- If some rows are bad in the broken run, the other rows are omitted: they differ but explain nothing.
+1. Keep the decisive columns: those in which some row ranks higher in the fixed run, and no row ranks lower. If such a
+   column must equal another one (`same_as`), show that one too, so that the reader sees the expected value.
+2. Keep the rows that improved. If some of them are bad in the broken run, keep only those.
+3. Merge similar rows: those whose values have the same ranks and the same numbers. Their words may differ.
+
+Two kinds of bad value are not blamed on the settings. One that is bad in both runs is attributed to the fault
+(`bad_in_both_runs`). One that is bad only in a fixed run that passed is shown as neutral.
+
+The module also provides the UI's helpers for ranking and formatting a single value.
 """
 
 from __future__ import annotations
@@ -39,7 +43,7 @@ class Change(msgspec.Struct, frozen=True):
 
 
 class Row(msgspec.Struct, frozen=True):
-    """Table rows that are similar in every decisive column. `changes` holds the first row's values, or ranges."""
+    """A group of similar rows. `changes` has one entry per shown column: the first row's values, or their ranges."""
 
     names: tuple[str, ...]
     changes: tuple[Change, ...]
@@ -61,9 +65,9 @@ class Differences(msgspec.Struct, frozen=True):
 
     Attributes:
         total_rows: The total number of rows, including those that do not differ.
-        totals: The violation count, then the counters, decisive ones first.
+        totals: The violation count, then the counters that differ, starting with those whose rank changed.
         settings: The settings that differ, with their values in the two runs.
-        rules: The violation counts by rule.
+        rules: The violation counts for each of the oracle's rules, such as "duplicate charge".
         sufficient_settings: The settings that are known to be a sufficient fix.
         texts: The editors' texts, if they are not all equal.
         rule_names: The incident spec's display names for rules.
@@ -166,7 +170,10 @@ def _neutral_if_passed(runs: tuple[RunView, RunView], broken: Value, fixed: Valu
 
 
 def _similarity_key(change: Change) -> tuple[object, ...]:
-    """Return a key that is equal for similar changes: the same numbers, or any words of the same rank."""
+    """Return a key that is equal for similar changes: each value's rank, and its text if empty or a positive integer.
+
+    Any other text, including 0, negative numbers and decimals, is compared by rank alone.
+    """
     values = change.broken, change.fixed
     return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in values)
 
@@ -230,13 +237,14 @@ def _totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
 
 
 def _is_incidental(column: Column, broken: Cell, fixed: Cell) -> bool:
-    """Return whether a stage's difference is incidental: one run has no value, or the fixed run's is worse."""
+    """Return whether to omit a counter that shows a state (`stage`): one run has none, or the fixed run's is worse."""
     if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
     return rank_of(column, fixed.compared) < rank_of(column, broken.compared)
 
 
 def _texts(runs: tuple[RunView, RunView]) -> Texts | None:
+    """Return the editors' final texts, or None if the view shows no texts or they are all equal."""
     if not runs[0].view.texts or runs[0].view != runs[1].view:
         return None
     columns = runs[0].view.column
@@ -284,7 +292,10 @@ def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[tuple[str, in
 
 
 def rank_of(column: Column, value: object) -> int:
-    """Return -1 if the incident spec calls the value bad, 1 if good, else 0. In an `each` column, one bad item wins."""
+    """Return -1 if the value meets the column's `bad` test, 1 if it meets the `good` test, and otherwise 0.
+
+    With `show = "each FIELD"`, the value has one letter per record. It is bad if any letter is bad.
+    """
     values = format_value(value) if parse_show(column)[0] == "each" and value is not None else (value,)
     if any(value is not None and evaluate_test(column.bad, value) for value in values):
         return -1

@@ -1,4 +1,7 @@
-"""Applies the messages of an incident run to a `RunView`, producing a new view. `run_view` lists the invariants.
+"""Builds a client's snapshot of an incident run (`RunView`) by applying the run's messages to it, one at a time.
+
+Most messages carry new lines of the run's record files. They update the process states, the faults, and the table,
+counters and curves that the spec's `[view]` defines (see `scenarios.spec.view`). `run_view` lists the invariants.
 
 A record that lacks a required field is skipped. Validating records is the verdict's job.
 """
@@ -102,7 +105,7 @@ def _apply_each_line(
 
 
 def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
-    """Apply a line of `phases.jsonl`. A manual run logs "stands" for a question and "goes on" for its answer."""
+    """Apply a line of `phases.jsonl`. In a manual run, "stands" marks an operator prompt and "goes on" its answer."""
     phase = str(line.get("phase", ""))
     if phase == "stands":
         return replace(run, pending_faults=tuple(msgspec.convert(line["asks"], tuple[run_view.PendingFault, ...])))
@@ -282,7 +285,10 @@ def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]])
 
 
 def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
-    """Return the row of a completion, which may hold only an error. Add the rows of invocations to `open_requests`."""
+    """Return the table row of a history line that completes a request, or None for any other line.
+
+    Such a line may hold only an error, so `open_requests` remembers the row from the request's `invoke` line.
+    """
     index = line.get("index")
     if not isinstance(index, int):
         return None

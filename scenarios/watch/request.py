@@ -1,4 +1,6 @@
-"""The startup handshake between the UI process and a runner: `RunRequest` on stdin, `Accepted` or `Refused` on stdout.
+"""The startup handshake between the UI process and a runner, the child process that runs one incident.
+
+The runner reads a `RunRequest` from standard input, and writes `Accepted` or `Refused` to standard output.
 
 Invariant: the UI process keeps the runner's standard input open. When it closes, for any reason, the run shuts down.
 """
@@ -37,6 +39,8 @@ class RunOptions(msgspec.Struct, frozen=True):
 
 
 class RunRequest(msgspec.Struct, frozen=True, array_like=True, tag="run"):
+    """Asks the runner to run the incident `slug`."""
+
     slug: str
     options: RunOptions
     runs: str  # where run directories are kept

@@ -1,5 +1,8 @@
 """`RunView`: an immutable snapshot of an incident run, derived only from the messages that the run has sent.
 
+`reducer` builds the snapshot, and the dashboard draws it. The incident spec defines its table, counters and curves, and
+the vulnerable window: the period in which a fault causes violations (see `scenarios.spec.view`).
+
 Invariants:
 - The same record lines produce the same view, however the files are interleaved.
 - Every collection is bounded. Omitted rows are counted.
@@ -36,7 +39,7 @@ class Cell(msgspec.Struct, frozen=True):
         value: The newest record's value, or a count or sum.
         at_ns: The time of the newest record.
         seen_values: The values seen so far, for a cell that counts repeats.
-        code: For a column with stages, the current stage's `value`. Tests compare it instead of the display text.
+        code: For a column with stages, the current stage's `value`, which the column's `bad` and `good` tests compare.
     """
 
     value: Any
@@ -46,7 +49,7 @@ class Cell(msgspec.Struct, frozen=True):
 
     @property
     def compared(self) -> Any:
-        """Return what tests and comparisons use, which does not depend on a stage's wording."""
+        """The value to use in `bad`, `good` and `same_as` comparisons: `code` if set, and otherwise `value`."""
         return self.value if self.code is None else self.code
 
 
@@ -61,7 +64,7 @@ class ObservedProcess(msgspec.Struct, frozen=True):
     """A process's state, as the runner recorded it.
 
     Attributes:
-        exit_status: Its exit status.
+        exit_status: The exit status while `state` is "gone"; otherwise 0.
         start_count: How often it was started.
         link_ends: For a proxy, the two ends of its link.
     """
@@ -189,7 +192,7 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def timed_out(self) -> bool:
-        """Whether the run is vacuous because its time ran out, with no active manual fault to explain that."""
+        """Whether the verdict is VACUOUS because the time ran out, with no active manual fault to explain that."""
         is_vacuous = self.outcome is not None and self.outcome.verdict == "VACUOUS"
         if any(fault.step < 0 and not fault.ended_ns for fault in self.faults):
             return False

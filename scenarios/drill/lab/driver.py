@@ -1,4 +1,7 @@
-"""The driver for the lab drill: one long-lived Raft cluster, scored in consecutive time windows (batches).
+"""The `Driver` for the lab drill, in which the trainee diagnoses a fault in one long-lived Raft cluster.
+
+A batch is a fixed period of the cluster's operation. The trainee's operations, such as a leadership transfer, are
+presented as settings, so that the console works as in an incident drill.
 
 Invariants:
 - The fault is injected into the real cluster once, and stays until the trainee repairs or mitigates it.
@@ -238,7 +241,10 @@ class LabDriver:
         self._journal.add_remark("inject", line)
 
     async def _repair(self, diagnosis: DrillAction, index: int) -> None:
-        """Wait for the crew, heal the lab if the diagnosis is right, and store the result in action number `index`."""
+        """Simulate a repair crew: wait, then heal the lab if the diagnosis is right.
+
+        The result is stored in the journal's action number `index`.
+        """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
         correct = diagnosis.root_cause_id == self._fault.id
         if correct:
