@@ -18,7 +18,7 @@ import msgspec
 from cluster.causes.explainer import ProtocolSet, TraceIndex
 from cluster.core.raft.ready import Persisted, Tick
 from cluster.core.types import NodeId
-from cluster.telemetry.events import ProcessChanged
+from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turns import (
     RECORD,
     START,
@@ -148,7 +148,7 @@ class RunTrace:
         return cast(IndexT, self._indexes[kind])
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
-        """Return a new trace that begins with each node's state at `step` and contains all later records."""
+        """Return a new trace with each node's state and the active faults at `step`, and all later records."""
         trimmed = RunTrace(self.protocols)
         fields = self.protocols.fields
         for node in nodes:
@@ -166,8 +166,10 @@ class RunTrace:
         ]
         for record in sorted([*records, *self.turns_after(step)], key=_step):
             trimmed.add(record)
+        ended = {each.event.id for each in self.events if isinstance(each.event, FaultEnded) and each.step <= step}
         for external_event in self.events:
-            if external_event.step > step:
+            event = external_event.event
+            if external_event.step > step or (isinstance(event, FaultBegan) and event.id not in ended):
                 trimmed.add(external_event)
         for lost in self.losses:
             if lost.step > step and trimmed.message(lost.number) is not None:

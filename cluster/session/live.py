@@ -78,6 +78,7 @@ class LiveSession:
         self._interval_began_s = 0.0
         self._commands_in_interval = 0
         self._closing = False
+        self._buffered_trace: list[TraceBatch | BreakpointReached] = []
         self.exit_code: int | None = None
 
     @classmethod
@@ -168,6 +169,13 @@ class LiveSession:
         """Subscribe to breakpoint hits and to the nodes' trace reports, which `messages on` enables."""
         self._connection.on_trace = on_trace
         self._connection.send(CONTROL, SubscribeTrace())
+        buffered, self._buffered_trace = self._buffered_trace, []
+        for report in buffered:
+            on_trace(report)
+
+    def buffer_trace(self) -> None:
+        """Keep the trace reports for the next `subscribe_to_trace`, which must follow soon: there is no size limit."""
+        self.subscribe_to_trace(lambda report: self._buffered_trace.append(report))
 
     def set_breakpoints(self, texts: tuple[str, ...]) -> None:
         """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""

@@ -100,11 +100,14 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
+    if spec.turns:
+        session.buffer_trace()  # the nodes start before the dashboard does
     ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
     with Splash(session.initial, replace(ui, ascii=_uses_ascii(ui), tabs=load_modes().tabs)) as splash:
         session.peek(splash.feed)
         await loading
-        code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), splash)
+        script = ScriptTracker(steps, session.name)
+        code = await _show(session, session.initial, ui, theme, script, splash, is_traced=spec.turns)
     _report_if_still_running(session)
     if spec.record:
         _print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
@@ -132,11 +135,14 @@ async def _show(
     theme: str,
     script: ScriptTracker | None = None,
     splash: Splash | None = None,
+    *,
+    is_traced: bool = False,
 ) -> int:
     """Run the dashboard on an open session, print the exit summary and return the exit code."""
     from tui.app import DashboardOptions
 
-    app = build_app(session, initial, ui, theme, DashboardOptions([IncidentsMode(runs_home())]))
+    options = DashboardOptions([IncidentsMode(runs_home())], on_start=_collect_trace if is_traced else None)
+    app = build_app(session, initial, ui, theme, options)
     script = script or ScriptTracker()
     signalled = await run_app(app, session, script, splash)
     if ui.mode != "REPLAY":
@@ -151,6 +157,13 @@ async def _show(
     if app.lost:
         return ENVIRONMENT
     return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
+
+
+def _collect_trace(app: FaultlineApp) -> None:
+    """Collect the lab's trace from now on, so that the timeline can explain events from before it was opened."""
+    from tui.modes.debugger.mode import DebuggerMode
+
+    app.context.controller(DebuggerMode).collect_trace()
 
 
 def _uses_ascii(ui: UiState) -> bool:

@@ -130,7 +130,7 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 )
 @set_option
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
-@click.option("--messages", is_flag=True, help="Also record messages between nodes, for `faultline debug`.")
+@click.option("--messages", is_flag=True, help="Trace messages from the start, for the timeline and for --record.")
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
 @click.option(
     "--data",
@@ -194,7 +194,10 @@ def command(
         headless = True
         script = script or "-"
     _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
-    _check_required_options(("--damaged", damaged, "--data", data), ("--messages", messages, "--record", record))
+    if damaged and not data:
+        raise UsageError("--damaged requires --data")
+    if messages and not record and (headless or lines):
+        raise UsageError("--messages requires --record when there is no dashboard to show the trace")
     from cluster.commands.settings import bug_settings
     from cluster.session.journal import check_recording_path
     from cluster.supervisor.data_dir import apply_stored_membership
@@ -228,13 +231,6 @@ def command(
 
         return run_lines(spec, steps)
     return run_dashboard(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-")
-
-
-def _check_required_options(*pairs: tuple[str, bool, str, str]) -> None:
-    """Raise `UsageError` if an option is given without the option that it requires."""
-    for option, given, other, value in pairs:
-        if given and not value:
-            raise UsageError(f"{option} requires {other}")
 
 
 def _check_report(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from cluster.causes.claims import Claim
+from cluster.causes.claims import Claim, FaultStarted
 from cluster.causes.detector.claims import StaleHeartbeatCounted, SuspectedBy, SuspicionEnded, SuspicionStarted
 from cluster.causes.detector.state import detector_at, snapshot_claims
 from cluster.causes.gossip.claims import HeartbeatProduced
@@ -125,9 +125,9 @@ def why_verdict(trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *
     reading, _ = snapshot_claims(view.step, observer, view.subjects[subject])
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
-        return [*why_conviction(trace, suspicion.started, subject), *hidden]
+        return [*_faults_first(why_conviction(trace, suspicion.started, subject)), *hidden]
     if suspicion is not None and not reading.is_suspected and not _is_in_trouble(trace, subject, step):
-        return [reading, *_why_past_suspicion(trace, suspicion, subject, step)]
+        return [*_why_past_suspicion(trace, suspicion, subject, step), reading]
     return why_reading(trace, observer, subject, step)
 
 
@@ -155,13 +155,19 @@ def _why_no_verdict(trace: RunTrace, observer: NodeId, step: int) -> list[Claim]
 
 def _why_past_suspicion(trace: RunTrace, suspicion: _Suspicion, subject: NodeId, step: int) -> list[Claim]:
     started = suspicion.started
+    verdict, *causes = why_conviction(trace, started, subject)
     if suspicion.ended is not None:
-        return [*verdict_claims(suspicion.ended, subject), *why_conviction(trace, started, subject)]
+        return _faults_first([verdict, *verdict_claims(suspicion.ended, subject), *causes])
     # The observer's process ended first, or a gap hides the heartbeat.
     later = [turn for turn in trace.turns_of(started.node, step) if turn.step > started.step]
     restarts = [claim_of_turn(trace, turn) for turn in later if turn.input_kind == START]
     hidden = gap_claims(trace, (started.node,), started.step, step)
-    return [*restarts[:1], *why_conviction(trace, started, subject), *hidden]
+    return _faults_first([verdict, *restarts[:1], *causes, *hidden])
+
+
+def _faults_first(explanation: list[Claim]) -> list[Claim]:
+    """Move the faults directly below the first claim, so that the root cause is visible without scrolling."""
+    return [explanation[0], *sorted(explanation[1:], key=lambda claim: not isinstance(claim, FaultStarted))]
 
 
 def why_conviction(trace: RunTrace, turn: Turn, subject: NodeId) -> list[Claim]:

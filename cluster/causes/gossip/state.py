@@ -27,7 +27,9 @@ ReportT = TypeVar("ReportT")
 
 def check_gossip_is_traced(trace: RunTrace) -> None:
     """Raise `NotReached` for a trace from a release that did not record gossip and failure detector state."""
-    if trace.turns and not any(reports_of(turn, DetectorUpdate) for turn in trace.turns):
+    # A node's first turn reports this state. A client that subscribes later has none until the next snapshot.
+    has_first_turn = bool(trace.turns) and trace.turns[0].input_kind in (START, RECORD)
+    if has_first_turn and not any(reports_of(turn, DetectorUpdate) for turn in trace.turns):
         raise NotReached(
             "this recording has no gossip or failure detector state because an older release made it; "
             "record the lab again with --messages"

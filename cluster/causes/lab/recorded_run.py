@@ -61,6 +61,11 @@ class RecordedRun:
             f"{self._missed:,} trace records were dropped under load: some causes are missing" if self._missed else ""
         )
 
+    @property
+    def is_trimmed(self) -> bool:
+        """Whether the oldest steps have been discarded."""
+        return self._trimmed_to_step > 0
+
     def add_reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
         """Add a batch of reports that follows `missed` dropped ones. Raise `ProtocolError` if it is malformed."""
         self._missed += missed

@@ -353,9 +353,8 @@ def check_suspicion_answer(pattern, answer, step, facts):
     (observer,) = pattern.of
     if facts.has_gap() or truth.process(observer, step) == "down":
         return
-    verdict = answer[0]
-    is_suspected = isinstance(verdict, detector_claims.SuspicionStarted) or verdict.is_suspected
-    require_equal(is_suspected, truth.gossip(observer, step).suspects(subject), "the verdict")
+    newest_reading = [claim for claim in answer if isinstance(claim, detector_claims.PhiReading)][-1]
+    require_equal(newest_reading.is_suspected, truth.gossip(observer, step).suspects(subject), "the verdict")
     started = next((claim for claim in answer if isinstance(claim, detector_claims.SuspicionStarted)), None)
     hops = [claim for claim in answer if isinstance(claim, gossip_claims.HeartbeatReceived)]
     if started is None or not hops:

@@ -13,8 +13,10 @@ from cluster.causes import claims
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
 from cluster.causes.detector import claims as detector_claims
 from cluster.causes.gossip import claims as gossip_claims
+from cluster.causes.gossip.state import check_gossip_is_traced
 from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.raft import claims as raft_claims
+from cluster.causes.trace import RunTrace
 from cluster.core.detect.events import VerdictChanged
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.raft.ready import Tick
@@ -110,9 +112,11 @@ def test_paused_node_that_is_not_suspected_yet_has_its_remaining_time():
 
 
 def test_ended_suspicion_is_explained_unless_the_question_is_negated():
-    reading, ended, started, *_ = ask("why n3 suspected by n1")
+    started, cause, *rest, reading = ask("why n3 suspected by n1")
     assert not reading.is_suspected
-    assert (type(ended), type(started)) == (detector_claims.SuspicionEnded, detector_claims.SuspicionStarted)
+    assert (type(started), type(cause)) == (detector_claims.SuspicionStarted, claims.FaultStarted)
+    assert PAUSE in faults_in([cause, rest[0]])
+    assert only(rest, detector_claims.SuspicionEnded)
     assert not only(ask("why n3 not suspected by n1"), detector_claims.SuspicionStarted)
 
 
@@ -126,7 +130,7 @@ def test_each_suspicion_is_explained_with_the_settings_of_its_time():
     debugger = finished_debugger(replace(SETUP, nodes=5, steps=5_000, schedule=schedule))
     for subject, threshold, retunings in (("n3", 8, 0), ("n4", 12, 1)):
         answer = ask(f"why {subject} suspected by n1", debugger=debugger)
-        now, then = only(answer, detector_claims.PhiReading)
+        then, now = only(answer, detector_claims.PhiReading)
         assert (now.threshold, then.threshold) == (12, threshold)
         assert len(only(answer, gossip_claims.SettingsApplied)) == retunings
 
@@ -197,6 +201,21 @@ def test_recording_gives_the_same_causes_as_the_simulation():
 def test_recording_from_an_older_release_says_that_it_lacks_the_data(line):
     with pytest.raises(NotReached, match="older release"):
         ask(line, debugger=old_recording())
+
+
+def test_trace_that_awaits_its_first_snapshot_is_not_blamed_on_an_older_release():
+    whole = old_recording().run.trace
+    joined_late = RunTrace(whole.protocols)
+    for turn in whole.turns[100:110]:
+        joined_late.add(turn)
+    check_gossip_is_traced(joined_late)
+
+
+def test_trimmed_trace_keeps_only_the_faults_that_are_still_active():
+    debugger = finished_debugger(SETUP)
+    step = debugger.run.step_at(3_500_000)  # the isolation has ended, and the pause has not
+    trimmed = debugger.run.trace.trimmed_to(step, SETUP.members)
+    assert [each.event.id for each in trimmed.events if each.step <= step] == [PAUSE]
 
 
 @cache

@@ -64,3 +64,13 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
 
     await lab.order("put colour red")
     assert len(heard) == count, "the nodes have stopped reporting steps"
+
+
+async def test_buffered_reports_reach_a_later_subscriber(labs: Labs) -> None:
+    lab = await labs.open(LabSpec(nodes=3, seed=7, turns=True), stand=False)
+    lab.session.buffer_trace()
+    view = await lab.until(_all_follow)
+    await lab.order("put colour blue")
+    batches: list[TraceBatch] = []
+    lab.session.subscribe_to_trace(batches.append)
+    assert leader_of(view) in {batch.node for batch in batches}

@@ -119,6 +119,13 @@ def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> N
     assert [verb.verb for verb in VERBS if verb.usage.split(" · ")[0] not in shown] == []
 
 
-def test_messages_option_requires_record(capsys: pytest.CaptureFixture[str]) -> None:
+def test_dashboard_accepts_messages_without_record(monkeypatch: pytest.MonkeyPatch) -> None:
+    specs = []
+    monkeypatch.setattr("tui.cli.dashboard.run_dashboard", lambda spec, *_, **__: specs.append(spec) or GOOD)
+    assert run(["live", "--messages"]) == GOOD
+    assert [(spec.turns, spec.record) for spec in specs] == [(True, "")]
+
+
+def test_headless_messages_option_requires_record(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["live", "--headless", "--messages"]) == USAGE
     assert "--messages requires --record" in capsys.readouterr().err

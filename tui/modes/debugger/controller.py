@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
-from cluster.causes.claims import TraceIncomplete
 from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_violation_row
 from cluster.core.errors import FaultlineError
@@ -39,9 +38,6 @@ if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
 
 DIAGRAM, MESSAGE, WHY = 1, 2, 3  # pane numbers
-INCOMPLETE_TRACE = (
-    "Events from before tracing began cannot be explained. Wait for a new event, or start the lab with --messages."
-)
 COMMAND_TASK = "run a debugger command"  # name of the background task
 
 
@@ -151,6 +147,10 @@ class DebuggerController(Controller):
             self._lab.show_screen("time")
             return
         self._timeline_tab().open()
+
+    def collect_trace(self) -> None:
+        """Collect the trace of a lab whose nodes already report their messages, without showing the timeline."""
+        self._timeline_tab().collect_trace()
 
     def _timeline_tab(self) -> TimelineTab:
         if self._timeline is None:
@@ -432,10 +432,8 @@ class DebuggerController(Controller):
                 self._focus_pane(WHY)
         if destination is not None and not self._view.command and self._dashboard.focused_pane() == "reasons":
             self._focus_pane(DIAGRAM)  # the command only moved the selection
-        if self._state.source == "lab" and any(
-            isinstance(reason.claim, TraceIncomplete) for reason in self._view.reasons
-        ):
-            self.show_notice(INCOMPLETE_TRACE)
+        if self._timeline is not None and (notice := self._timeline.describe_missing_history(self._view.reasons)):
+            self.show_notice(notice)
         if self._view.current_name != previous_branch:
             await self._run.play()
 

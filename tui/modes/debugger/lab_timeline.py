@@ -26,7 +26,7 @@ from cluster.session.recording import Recording
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Event, ProcessChanged
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
-from cluster.telemetry.turns import RECORD
+from cluster.telemetry.turns import RECORD, START
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.run import DebugRun, Destination, build_branch
 
@@ -85,6 +85,11 @@ class LabTimeline(DebugRun):
         return self._last_report_us is not None
 
     @property
+    def is_trimmed(self) -> bool:
+        """Whether the oldest steps have been discarded."""
+        return self._reader.run.is_trimmed
+
+    @property
     def is_receiving(self) -> bool:
         """Return whether nodes have reported messages recently."""
         return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _SILENT_US
@@ -102,7 +107,7 @@ class LabTimeline(DebugRun):
             self._reader.step = 0
             self._merged_us = first.at_us
             # If tracing was already on, the nodes' initial state was missed: mark the gap.
-            missed += not (isinstance(first, TurnReport) and first.input == RECORD)
+            missed += not (isinstance(first, TurnReport) and first.input in (START, RECORD))
         self._reader.run.add_reports(reports.node, reports.body, missed)
         self._last_report_us = self._lab().latest_event_us
 

@@ -1,20 +1,25 @@
 """The timeline tab (key 4), which shows the messages of the running lab or of a replay.
 
-Message tracing starts with the first use and stays on while other tabs are shown, so that faults injected there
-appear in the timeline.
+Message tracing starts with the first use, or with the lab after `--messages`. It stays on while other tabs are shown,
+so that faults injected there appear in the timeline.
 """
 
 from __future__ import annotations
 
 import asyncio
 from bisect import bisect_right
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Protocol, runtime_checkable
 
 from msgspec.structs import replace
 
+from cluster.causes.claims import TraceIncomplete
+from cluster.causes.detector.state import detector_at
+from cluster.causes.reasons import Reason
+from cluster.core.types import SECOND, Micros
 from cluster.session.playback import Playback
 from cluster.telemetry.control import BreakpointReached, TraceBatch
+from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_recorded_timeline
 from tui.modes.debugger.panes import selection
@@ -33,6 +38,14 @@ LOADING = "loading messages …"
 TRACING_STARTED = (
     "Message tracing started. The lab is still running. Press p to partition, f to freeze, or 1 to go back."
 )
+# The notices for an answer that needs events from before the trace. A trace this short has "just started".
+NEW_TRACE_US: Micros = 5 * SECOND
+TRACE_IS_NEW = (
+    "Tracing has just started, so earlier suspicions and other events cannot be explained. "
+    "Later ones can: ask again after the next one."
+)
+BEFORE_TRACE = "Events from before tracing began cannot be explained. Ask again after the next one."
+TOO_OLD = "Earlier events are too old to explain: the timeline keeps only its newest steps, to limit memory use."
 
 
 @runtime_checkable
@@ -77,6 +90,21 @@ class TimelineTab:
         else:
             self._dashboard.show_toast("no timeline: this session has no messages", bad=True)
 
+    def collect_trace(self) -> None:
+        """Collect the trace of a lab whose nodes already report their messages, without showing the timeline."""
+        if self._trace is None and isinstance(self._session, TracedSession):
+            self._start_trace(self._session)
+
+    def describe_missing_history(self, answer: Iterable[Reason]) -> str:
+        """Return a notice if an answer about the running lab needs events from before its trace, or else ""."""
+        gaps = (reason.claim for reason in answer if isinstance(reason.claim, TraceIncomplete))
+        if self._trace is None or not any(gap.cause is GapCause.BEFORE_TRACE for gap in gaps):
+            return ""
+        if self._trace.is_trimmed:
+            return TOO_OLD
+        branch = self._trace.view.branch
+        return TRACE_IS_NEW if branch.at_us(branch.steps) < NEW_TRACE_US else BEFORE_TRACE
+
     def open_and_ask(self, question: str) -> None:
         """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
         self.open()
@@ -90,11 +118,16 @@ class TimelineTab:
                 return  # there is no timeline, or the user has moved on
             if self._trace is not None:
                 await self._trace.refresh()
-            traced_nodes = self._store.get(DebugView).branch.trace.nodes
-            if len(traced_nodes) >= sum(node.process == "up" for node in self._store.view.nodes.values()):
+            if self._trace is None or self._has_detector_states():
                 break
             await asyncio.sleep(FIRST_DRAW_S)
         self._debugger.ask_at(self._replay_step(view), question)
+
+    def _has_detector_states(self) -> bool:
+        """Check whether the timeline's newest step shows the failure detector of every running node."""
+        branch = self._store.get(DebugView).branch
+        running = (node.node for node in self._store.view.nodes.values() if node.process == "up")
+        return all(detector_at(branch.trace, node, branch.steps) is not None for node in running)
 
     def _replay_step(self, view: ClusterView) -> int | None:
         """Return the step that a replay has reached in `view`, or None for a running lab."""

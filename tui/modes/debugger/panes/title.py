@@ -21,7 +21,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     at = format_seconds(selection.at_us(view, ui)) if branch.rows else ""
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
-        [(f"step {selection.step(view, ui):,}", "title"), (f" of {branch.steps:,}" if branch.over else " …", "dim")],
+        [(f"step {selection.step(view, ui):,}", "title"), (f" of {branch.steps:,}" if branch.over else "", "dim")],
         [(at, "text")],
         *(
             []

@@ -167,7 +167,7 @@ def _draw_lane(
         for row in range(y, y + layout.bar_rows):
             _draw_bar(canvas, axis, row, ui, columns, style)
         after = duration(conviction.silence_us)
-        verb = "convicts" if detector == silence.segments[-1].sample.tuning.detector else "would convict"
+        verb = "suspects" if detector == silence.segments[-1].sample.tuning.detector else "would suspect"
         texts = (f"{verb} after {after}", f"after {after}", after)
         if layout.has_captions:
             _write_caption(canvas, axis, axis.left + columns.start, y - 1, f"{style}+bold", texts)
@@ -265,10 +265,10 @@ def _verdict_spans(view: ClusterView, ui: UiState, pair: NodePair, sample: PeerS
 def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
     """Return the legend entries that fit, the most important first."""
     entries: list[Row] = [
-        (("#" if ui.ascii else "█", "text"), (" convicts", "dim")),
+        (("#" if ui.ascii else "█", "text"), (" suspects", "dim")),
         (("┄", "text"), (" tolerates", "dim")),
         (("▸", "text"), (" decides", "dim")),
-        (("limit:", "text"), (" time to convict", "dim")),
+        (("limit:", "text"), (" time to suspect", "dim")),
         (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
         (("~", "text"), (" mean interval", "dim")),
     ]
@@ -281,15 +281,14 @@ def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
 
 def _settings(ui: UiState, tuning: Tuning, width: int) -> Row:
     """Return the observer's settings, after the key that changes them if it fits."""
-    labels = {field: field for field in ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")}
-    # The lanes already mark the deciding detector, so a narrow row can leave it out.
-    short_labels = {field: label.removeprefix("acceptable-") for field, label in labels.items() if field != "detector"}
+    fields = ("detector", "threshold", "acceptable-pause", "timeout", "fanout", "interval")
     key: list[Span] = [] if ui.observer else [(" s", "key"), (" tune: ", "dim")]
     spans: list[Span] = []
-    for lead, names in ((key, labels), (key, short_labels), ([], short_labels)):
+    # A narrow row omits the detector, which the lanes already mark, then the key, and then the last settings.
+    for lead, names in ((key, fields), (key, fields[1:]), ([], fields[1:]), ([], fields[1:-1]), ([], fields[1:-2])):
         spans = [*lead]
-        for field, label in names.items():
-            spans += [(f"{'  ' if len(spans) > len(lead) else ' '}{label} ", "dim"), (tuning.text(field), "text")]
+        for field in names:
+            spans += [(f"{'  ' if len(spans) > len(lead) else ' '}{field} ", "dim"), (tuning.text(field), "text")]
         if width_of(spans) <= width:
             break
     return tuple(spans)

@@ -11,7 +11,7 @@ from tui.modes.lab.panes import narrator
 from tui.modes.lab.panes.detector.pair import FOLLOW_US, NodePair, selected_pair
 from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, outage_during
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import duration, fit, join_names
+from tui.widgets.drawing.spans import duration, fit
 from tui.widgets.narration import wrapped_sentence
 
 # The detectors in the order in which they convict with the default settings.
@@ -47,7 +47,7 @@ def latest_long_silence(history: PairHistory, since_us: Micros = 0) -> Silence |
 
 
 def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> str:
-    """Describe a silence, its cause, and when each detector convicted the peer."""
+    """Describe a silence, its cause, the deciding detector's verdict, and when the others would suspect the peer."""
     is_ongoing = silence is history.silences[-1]
     outage = outage_during(history.peer_outages, silence.start_us, silence.end_us)
     state = outage.kind if outage is not None else "running"
@@ -56,15 +56,19 @@ def describe_silence(history: PairHistory, pair: NodePair, silence: Silence) -> 
         cause = f"{pair.peer} is {state} and has been silent for {length}."
     else:
         cause = f"{pair.peer} was {state} and silent for {length}."
-    if outage is None and silence.segments[-1].sample.tuning.detector in silence.convictions:
+    decider = silence.segments[-1].sample.tuning.detector
+    if outage is None and decider in silence.convictions:
         cause = f"False suspicion: {cause}"
     convicted = sorted(silence.convictions.items(), key=lambda item: item[1].silence_us)
     if not convicted:
-        return f"{cause} No detector on {pair.observer} {'has convicted it yet' if is_ongoing else 'convicted it'}."
-    times = ", ".join(f"{detector} {duration(conviction.silence_us)}" for detector, conviction in convicted)
-    others = [detector for detector in DETECTOR_ORDER if detector not in silence.convictions]
-    tolerated = f" {'Still tolerated' if is_ongoing else 'Tolerated'} by {join_names(others)}." if others else ""
-    return f"{cause} Time to convict: {times}.{tolerated}"
+        return f"{cause} No detector on {pair.observer} {'suspects it yet' if is_ongoing else 'suspected it'}."
+    times = {detector: duration(conviction.silence_us) for detector, conviction in convicted}
+    if decider in times:
+        verdict = f"Suspected by {decider} after {times.pop(decider)}."
+    else:
+        verdict = f"Not suspected by {decider}{' yet' if is_ongoing else ''}."
+    others = ", ".join(f"{detector} after {time}" for detector, time in times.items())
+    return f"{cause} {verdict}" + (f" Would suspect: {others}." if others else "")
 
 
 def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
@@ -88,7 +92,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
         )
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
     lines.append(
-        f"Current time to convict, by detector: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
+        f"Current time to suspect, by detector: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
     )
     if (silence := latest_long_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from tests.tui.builders import ui_state
 from tests.tui.golden.scenes import PHI_RECORDING, view_at
 from tests.tui.row_text import line_with, lines
-from tests.tui.sample_heartbeats import DEFAULTS, MS, at, conviction, process, report, view_of
+from tests.tui.sample_heartbeats import DEFAULTS, MS, at, conviction, process, report, tuned, view_of
 from tui.modes.lab.panes import plain_text
 from tui.modes.lab.panes.detector import chart
 from tui.modes.lab.panes.detector.pair import NodePair
@@ -70,15 +70,25 @@ def test_conviction_of_a_running_peer_is_called_a_false_suspicion() -> None:
     assert plain_text.describe_phi_chart(view)[3].startswith("False suspicion: n2 was running and silent for 550")
 
 
+def test_description_separates_the_deciding_detector_from_the_others() -> None:
+    lenient = replace(DEFAULTS, detector="cassandra")
+    view = view_of(
+        [tuned(500, detector="cassandra"), report(1000, 0, [0], tuning=lenient), report(1450, 40, [40], tuning=lenient)]
+    )
+    assert plain_text.describe_phi_chart(view)[3].endswith(
+        "Not suspected by cassandra. Would suspect: akka after 406 milliseconds."
+    )
+
+
 def test_plain_text_has_the_values_of_the_chart() -> None:
     assert plain_text.describe_phi_chart(paused_peer()) == [
         "n1 suspects n2: phi is 99.9 and the threshold is 8.",
         "The last heartbeat arrived 3.0 seconds ago. The mean interval is 100 milliseconds, "
         "with a standard deviation of 10 milliseconds.",
-        "Current time to convict, by detector: akka 406 milliseconds, normal 418 milliseconds, timeout 1.0 seconds, "
+        "Current time to suspect, by detector: akka 406 milliseconds, normal 418 milliseconds, timeout 1.0 seconds, "
         "cassandra 1.8 seconds.",
-        "n2 is paused and has been silent for 3.0 seconds. Time to convict: akka 406 milliseconds, "
-        "normal 418 milliseconds, timeout 1.0 seconds, cassandra 1.8 seconds.",
+        "n2 is paused and has been silent for 3.0 seconds. Suspected by akka after 406 milliseconds. "
+        "Would suspect: normal after 418 milliseconds, timeout after 1.0 seconds, cassandra after 1.8 seconds.",
         "Settings: detector akka, threshold 8, acceptable-pause 150 milliseconds, timeout 1 second, fanout 3, "
         "interval 100 milliseconds.",
     ]
