@@ -32,6 +32,8 @@ from tui.modes.debugger.run import DebugRun, Destination, build_branch
 
 REDRAW_S = 0.5
 FIRST_DRAW_S = 0.05
+# A hidden timeline is redrawn once it lags by this many steps, so that opening it never has a long backlog to draw.
+HIDDEN_LAG_STEPS = 3_000
 # Redrawing takes at most one part in this many of the dashboard's time.
 _TIME_SHARE: Final = 8
 # On a busy machine, one node's reports can arrive this much later than another's.
@@ -127,7 +129,7 @@ class LabTimeline(DebugRun):
             )
 
     async def refresh(self) -> None:
-        """Merge the reports received so far, and redraw if the timeline is shown."""
+        """Merge the reports received so far, and redraw if the timeline is shown or lags far behind."""
         async with self._debugger_lock:
             view = self._lab()
             while self.has_messages and self._merged_us < view.latest_event_us - _LATE_US:
@@ -138,7 +140,7 @@ class LabTimeline(DebugRun):
             branch = self.view.branch
             if view.closed:
                 run.settle(END_OF_TIME_US)
-            if not self._is_shown():
+            if not self._is_shown() and run.steps_available - branch.steps < HIDDEN_LAG_STEPS:
                 return
             if run.steps_available != branch.steps or run.trace is not branch.trace:
                 self._update_view(**await asyncio.to_thread(self._rebuild_branches))

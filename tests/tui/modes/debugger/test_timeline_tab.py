@@ -269,6 +269,16 @@ async def test_discarded_suspicion_is_reported_as_too_old(monkeypatch):
         assert selection.debugger_state(app.store.ui).notice == timeline_tab.TOO_OLD
 
 
+async def test_hidden_timeline_draws_its_backlog(monkeypatch):
+    monkeypatch.setattr(lab_timeline, "HIDDEN_LAG_STEPS", 1)
+    session = TracedSession()
+    async with dashboard(session=session) as (app, _, pilot):
+        _collect_trace(app)
+        session.report(NOW_US)
+        await until(pilot, lambda: app.store.get(DebugView).branch.steps)
+        assert (app.store.ui.screen, session.submitted) == ("live", [])
+
+
 async def test_repeated_question_is_about_the_present_unless_the_user_moved():
     session = TracedSession()
     async with dashboard(session=session) as (app, _, pilot):

@@ -75,7 +75,7 @@ def test_description_separates_the_deciding_detector_from_the_others() -> None:
     view = view_of(
         [tuned(500, detector="cassandra"), report(1000, 0, [0], tuning=lenient), report(1450, 40, [40], tuning=lenient)]
     )
-    assert plain_text.describe_phi_chart(view)[3].endswith(
+    assert plain_text.describe_phi_chart(view, "n1", "n2")[3].endswith(
         "Not suspected by cassandra. Would suspect: akka after 406 milliseconds."
     )
 
