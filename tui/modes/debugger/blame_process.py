@@ -1,6 +1,7 @@
-"""Runs `blame` in a worker process, because it simulates many runs and must be cancelable.
+"""Runs the debugger's `blame` command in a worker process, because it is slow and must be cancelable.
 
-The worker repeats the run from its setup, so the result matches the debugger's. It exits when its parent does.
+`blame` reruns a simulation many times to find the step at which an injected bug caused the violation. The worker
+rebuilds the run from its `Setup`, so the result matches the debugger's. It exits when its parent does.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""The debugger's run for a live cluster, which stays frozen until the user resumes it.
+"""Connects the debugger screen to a live cluster, which stays frozen until the user resumes it.
 
 Commands and their output are those of `faultline debug --live --do`. While the cluster runs, the diagram is rebuilt
-in a thread, less often the longer that takes, so that input stays responsive.
+in a thread. The interval between rebuilds grows with their duration, so that input stays responsive.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from tui.modes.debugger.run import NO_ANSWER, Destination, build_branch
 from tui.modes.debugger.view import Branch, DebugView
 
 _REDRAW_S: Final = 0.5  # faster updates would be unreadable
-_TIME_SHARE: Final = 8  # redrawing takes at most one part in this many of the time
+_TIME_SHARE: Final = 8  # redrawing takes at most 1/8 of the time
 STATUS_FROZEN = "live cluster: FROZEN"
 STATUS_RUNNING = "live cluster: running"
 STATUS_STOPPED = "live cluster: stopped"

@@ -1,4 +1,4 @@
-"""The declaration of the debugger mode."""
+"""Registers the debugger mode with the dashboard shell: its screen, panes, keys and controller."""
 
 from __future__ import annotations
 

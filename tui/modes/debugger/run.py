@@ -1,4 +1,6 @@
-"""The debugger's run for a simulation or a recording.
+"""Connects the debugger screen to a simulation or a recording, and publishes its state as `DebugView`s.
+
+A branch is an alternative continuation of a simulated run, for example with one message dropped.
 
 Invariants:
 - Commands and their output are those of `faultline debug --do`.

@@ -14,7 +14,7 @@ class DebuggerState(ModeState, frozen=True):
     Attributes:
         row: Index among the visible rows.
         message: Number of the selected message in that row; 0 selects the most significant one.
-        opened: First steps of the expanded folds.
+        opened: The expanded folds (rows of collapsed routine messages), each identified by its first step.
         reason: Selected line of the WHY pane.
         hit: Position among the `hits` search results, from 1; 0 if the selection is not a search result.
         compares: Whether two branches are shown side by side.

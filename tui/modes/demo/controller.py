@@ -1,10 +1,13 @@
 """The demo controller: steps through the presentation and manages its runs.
 
-Each incident has five steps (`DemoState.STEPS`) and a pair of runs, one per side: "broken", and "canonical" for the
-fixed variant. The step that shows a run has the name of its side. The agenda is the list of the demo's incidents.
+A demo presents the incidents on its agenda in turn. Each incident has five steps: question, broken run, fixes, fixed
+run and lesson. A side is one of the two runs: "broken", or "canonical" for the fixed variant. These are also the names
+of the steps that show them.
+
+Each switch to an incident or a recording is a numbered `request`. Background work for an outdated request is skipped.
 
 Invariants:
-- Both runs of an incident are set up while its question is shown. Each workload starts at its own step.
+- Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.
 - Going back shows an earlier step without affecting a run. Keys that discard a run are capital letters.
 - A run that is too slow or has an unexpected verdict is replaced by the latest good recording, if there is one, and the
   screen reports the replacement.
@@ -119,7 +122,7 @@ class DemoController(Controller):
             self._dashboard.run_in_background(self._replace_by_recording(reason), "recorded")
 
     def _diagnose_run(self) -> str:
-        """Return the problem with a run whose step has been reached, or "" if there is none."""
+        """Return why the live runs should be replaced by a recording, or "" if they should not."""
         view = self._store.get(IncidentView)
         if view.incident is None or view.incident.slug != self._demo.slug:
             return ""

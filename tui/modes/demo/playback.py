@@ -1,8 +1,10 @@
 """Replays a recorded broken run and fixed run in the demo, with their original timing.
 
 Playback publishes the same `IncidentView`s as live runs, so the screens need no special case. Each side ("broken", or
-"canonical" for the fixed run) starts when the presenter reaches its step. The screen labels a run as recorded if its
-directory is not in `IncidentView.session_run_dirs`, so playback removes the directories from that set.
+"canonical" for the fixed run) starts when the presenter reaches its step.
+
+The screen must label replayed runs as recorded. Playback therefore removes them from `IncidentView.session_run_dirs`,
+the set of runs that count as live.
 """
 
 from __future__ import annotations

@@ -1,4 +1,6 @@
-"""Key handling for the on-call console, its dialogs and the debrief.
+"""The drill controller: handles keys on the on-call console, in its dialogs and in the debrief.
+
+A drill runs the service's workload repeatedly, and each run is a batch. The console shows one batch's log at a time.
 
 Invariants:
 - Every action is submitted as a text command, so keys, the `:` prompt and scripts share one grammar.
@@ -288,7 +290,7 @@ class DrillController(Controller):
         self._store.dispatch(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(SEARCH_HINT))))
 
     def _pin(self) -> None:
-        """Pin the file of the selected log line. If the log is not focused, only focus it."""
+        """Pin the selected log line's file as evidence for the diagnosis. If the log is not focused, only focus it."""
         line = log.line(self._view, self._store.ui)
         if self._store.ui.pane != LOG_PANE:
             self._store.dispatch(r.PaneChosen(self._dashboard.pane_count(), to=LOG_PANE))

@@ -1,4 +1,4 @@
-"""Builds the debrief view from a drill's log, score and batch records."""
+"""Builds the data for the debrief, the review screen after a drill, from the drill's log, score and batch results."""
 
 from __future__ import annotations
 

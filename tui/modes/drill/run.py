@@ -1,7 +1,10 @@
 """Runs drills for the dashboard and publishes their state as `DrillView`s.
 
-The drill logic is in `scenarios.drill`, shared with `faultline drill --lines`. Logs and metrics come from the
-batches' own records, never from the plan.
+The drill logic is in `scenarios.drill`, which the plain-text `faultline drill --lines` also uses. A drill runs the
+service's workload repeatedly, and each run is a batch.
+
+Logs and metrics come from what the batches actually recorded, never from the `Plan`, which determines the faults in
+advance.
 """
 
 from __future__ import annotations

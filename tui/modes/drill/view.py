@@ -125,14 +125,15 @@ class Debrief(msgspec.Struct, frozen=True):
         unscored_reason: Why the drill was not scored; "" if it was.
         root_cause: The actual root cause.
         ruled_out_by: The evidence against the submitted diagnosis.
-        key_signal: The key signal that identifies the root cause.
+        key_signal: The observation that identifies the root cause.
         remediation: Outstanding customer remediation.
         action_items: The action items for the post-mortem.
         setting_effects: The measured effect of each setting on its own.
         unmitigated_violations: The violations with none of these settings changed.
         minimal_fix: The minimal fix; empty if it was not measured.
         measured_locally: Whether the effects were measured on this host.
-        measurable: False for the lab drill, where the right mitigation depends on the fault.
+        measurable: Whether the effects can be measured. False for the drill on the Raft lab, where the right
+            mitigation depends on the fault.
         summary: The trainee's summary.
         hint_penalty: The points deducted for hints.
         warnings: Why a file of measured effects could not be used.
@@ -184,7 +185,7 @@ class DrillView(ModeView, frozen=True):
         summary: The trainee's summary.
         pinned: The log files pinned as evidence.
         resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
-        needs_comparison: Whether an unmitigated comparison batch will follow.
+        needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.
         is_comparing: Whether that comparison batch is running.
         failure: Why the drill ended early; "" if it did not.
     """

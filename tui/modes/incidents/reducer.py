@@ -42,7 +42,7 @@ def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState
 
 
 def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
-    """Return the UI state with valid selections and with the facts that the keys and footer depend on."""
+    """Replace selections that no longer exist, and copy the run status that the keys and footer need from `view`."""
     state = ui.of(IncidentState)
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
@@ -75,8 +75,10 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
 def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
     """Keep the selected setting, or pick the most useful one if the selection is missing or no longer useful.
 
-    When a run starts, a live setting replaces one that is not live. When a run ends, the selection moves to the missing
-    part of the minimal fix, unless the user was trying an unrelated setting or the fix is complete.
+    The selection can also move automatically:
+    - When a run starts, it moves to a live setting, so that the user can change it during the run.
+    - When a run ends, it moves to a setting of the minimal fix that the run lacked. It stays on a setting that the
+      user changed, unless that setting belongs to a fix that is still incomplete.
     """
     run_starts = view.busy and not state.busy
     run_ends = state.busy and not view.busy

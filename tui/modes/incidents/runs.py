@@ -317,7 +317,7 @@ class IncidentRuns:
             self._idle.set()
 
     def _reset_tried_settings(self, slug: str) -> None:
-        """Reset changed settings that have already been run, so that the next run reproduces the incident."""
+        """Discard the user's setting changes once they have been run, so that the next run uses the defaults."""
         view = self._view_of(slug)
         self._update_view(
             slug,
@@ -332,7 +332,7 @@ class IncidentRuns:
         return any(condition_holds(fault.when, resolve_settings(spec, side, settings)) for fault in spec.faults)
 
     async def _choose_scale(self, spec: IncidentSpec, min_scale: float) -> float:
-        """Return the time scale for both sides. A measured scale is at least `min_scale`, which earlier runs needed."""
+        """Return the time scale for both sides: `--scale` if given, else a measured one of at least `min_scale`."""
         if self._defaults.scale is not None:
             return self._defaults.scale
         scale = max(min_scale, float(await asyncio.to_thread(measure_scale, spec.scenario.core_share)))

@@ -1,9 +1,11 @@
 """Measures the machine's scheduling latency and picks the time scale that an incident needs.
 
-The time scale (`--scale`) multiplies all of an incident's timers, waits and limits. On a busy machine the scheduling
-latency approaches the shortest timer and would change the verdict, so the scale must increase.
+The time scale (`--scale`) multiplies all of an incident's timers, waits and limits. On a busy machine, processes are
+delayed by almost as much as the shortest timer, which could change the verdict. A larger scale prevents that.
 
-A core share is the fraction of one CPU core that a process gets.
+Two measurements determine the scale:
+- Wake-up latency: how late a process wakes up from a short sleep.
+- Core share: the fraction of one CPU core that a CPU-bound process gets.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ import time
 
 SLEEP_SAMPLES = 50
 _CPU_PROBE_S = 0.03  # CPU time that is spent on measuring the core share
-# Below this core share, a process is delayed more than a few sleep samples reveal, so a minimum scale applies.
+# Below this core share, the measured wake-up latency understates the delays, so `_SCALE_FOR_LOW_SHARE` is the minimum.
 _SHARE_MIN = 1 / 6
 _SCALE_FOR_LOW_SHARE = 4
 # Larger scales make runs too long to wait for.
@@ -40,12 +42,12 @@ def measure_core_share() -> float:
 
 
 def scale_for_latency(latency_ms: float) -> int:
-    """Return the scale at which the shortest incident window (100 ms) is five times the wake-up latency."""
+    """Return the smallest scale, up to 16, that makes a 100 ms timer at least five times the wake-up latency."""
     return next((scale for scale in (1, 2, 4, 8) if latency_ms <= 20.0 * scale), 16)
 
 
 def measure_scale(share_needed: float = 0.0) -> int:
-    """Measure the load and return the scale to use. `share_needed` is each process's core share at scale 1."""
+    """Measure the load and return the scale to use. `share_needed` is the core share a process needs at scale 1."""
     return capped_scale(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 

@@ -82,7 +82,8 @@ class SettingInfo(msgspec.Struct, frozen=True):
     def values_after(self, current: str, tried: str = "") -> tuple[str, ...]:
         """Return all values in the order in which `t` cycles through them, starting after `current`.
 
-        In the cycle, the fixed value follows `tried` (the value of the previous run), or else the broken value.
+        The cycle is ordered so that one key press tries the fix: the fixed value directly follows `tried`, the value
+        of the previous run. If `tried` is empty or is the fixed value itself, the fixed value follows the broken one.
         """
         first = (tried,) if tried in self.values and tried != self.fixed else (self.broken,)
         values = tuple(dict.fromkeys((*first, self.fixed, *self.values)))
@@ -118,7 +119,7 @@ class IncidentDetails(msgspec.Struct, frozen=True):
         return [assignment for assignment in self.minimal_fix if assignment not in actual]
 
     def why_not_comparable(self, broken: Outcome, fixed: Outcome) -> str:
-        """Return what, apart from the variant, could explain different verdicts, or "" if the runs are comparable."""
+        """Return why two runs cannot be compared, such as different seeds or changed settings, or "" if they can."""
         if broken.seed != fixed.seed:
             return f"different seeds ({broken.seed} and {fixed.seed})"
         if broken.scale != fixed.scale:
@@ -227,7 +228,9 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def answers_to_repeat(self) -> tuple[str, ...] | None:
-        """The user's choices in the manual broken run, to repeat on both sides. None means the spec's faults.
+        """The user's answers to the fault prompts of the broken run, for replay on both sides.
+
+        None means that the spec's faults should be used instead.
 
         Skipping every fault is not repeated, because comparing two healthy runs shows nothing.
         """
@@ -247,7 +250,10 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def pair(self) -> tuple[Outcome, Outcome] | None:
-        """The broken and fixed outcomes, if they are comparable and both or neither are from this session."""
+        """The broken and fixed outcomes, or None unless they are comparable.
+
+        A run from this session is never paired with one from an earlier session.
+        """
         broken, fixed = (self.runs[side].outcome if side in self.runs else None for side in SIDES)
         if (
             broken is None
@@ -310,8 +316,8 @@ class IncidentView(ModeView, frozen=True):
     def seed_to_keep(self, sides: Sequence[str]) -> int:
         """Return the seed that keeps the next run of `sides` comparable, or 0 if any seed will do.
 
-        This is the seed of the other side's run, or of the same side's run before a setting was changed. Only runs of
-        this session count.
+        If the other side has run, its seed is reused. If one side is rerun with changed settings, it can also keep its
+        own seed. Runs from earlier sessions are ignored.
         """
         modified = len(sides) == 1 and self.current_values(sides[0]) != self.shown_values(sides[0])
         compared = [*(side for side in self.runs if side not in sides), *(sides if modified else ())]

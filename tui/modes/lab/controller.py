@@ -241,7 +241,7 @@ class LabController(Controller):
         self._store.dispatch(CursorMoved(by, self._nodes_in_order()))
 
     def back(self) -> bool:
-        """Clear the marks, once zoom and filter are gone."""
+        """Handle escape: unmark all nodes, unless a zoom or filter is active. Return whether the key was used."""
         if self._store.ui.zoom or self._store.ui.filter or not self._state.marked:
             return False
         self._store.dispatch(r.StateChanged(replace(self._state, marked=())))

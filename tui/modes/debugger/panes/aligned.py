@@ -1,4 +1,4 @@
-"""Aligns the rows of two branches for a side-by-side comparison."""
+"""Aligns the diagram rows of two branches (alternative continuations of a run) for a side-by-side comparison."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The summary line: the leader, the commit index and the invariant status at the selected step.
+"""The debugger's summary line: the leader, the commit index and the invariant status at the selected step.
 
 The commit index is shown with its term, because logs can hold entries of different terms at the same index.
 """

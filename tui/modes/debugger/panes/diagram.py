@@ -3,8 +3,8 @@
 A message is drawn in the row of its delivery. The selected row (`▸`), its causes (`↑`) and its effects (`↓`) are
 marked with glyphs, so that the diagram is readable without colour.
 
-The pane draws a `Branch` (`view.branch`) from its trace (`branch.trace`). A `Turn` is one step of one node, and
-`row.events` are external events such as faults. The main kinds of row are:
+The pane draws one `Branch` of the run from its trace. A `Turn` is one node's handling of one input, such as a message
+or a timer. `row.events` are external events such as faults. The main kinds of row are:
 - FAULT: faults, process changes and invariant violations.
 - FOLD: routine messages, collapsed into one row.
 - NOTE: a state change that no message triggered.

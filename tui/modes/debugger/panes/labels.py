@@ -1,7 +1,7 @@
-"""Labels for the arrows, folds and faults in the diagram, using the terms of the Raft paper.
+"""Labels for the arrows, folds and faults in the debugger's sequence diagram, using the terms of the Raft paper.
 
 Most functions return alternatives, longest first, and the diagram shows the first one that fits.
-A fold is a row of collapsed routine messages, and a `Turn` is one step of one node.
+A fold is a row of collapsed routine messages. A `Turn` is one node's handling of one input, such as a message.
 """
 
 from __future__ import annotations

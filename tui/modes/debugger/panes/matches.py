@@ -1,4 +1,4 @@
-"""Search results for a branch. Patterns have the syntax of the `find` command."""
+"""Finds the matches of the debugger's search in one branch of a run. Patterns have the syntax of the `find` command."""
 
 from __future__ import annotations
 

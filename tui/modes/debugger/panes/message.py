@@ -1,7 +1,10 @@
-"""The MESSAGE pane: the selected message, its delivery, and the state changes at its receiver.
+"""The debugger's MESSAGE pane, which shows the details of the selected diagram row.
 
-For a node's own event, it shows the state changes. For a fold, it shows message counts by kind.
-A fold is a row of collapsed routine messages, and a `Turn` is one step of one node.
+- For a message: its content, its delivery, and the state changes at its receiver.
+- For an event within one node, such as a timeout: the state changes.
+- For a fold (a row of collapsed routine messages): message counts by kind.
+
+A `Turn` is one node's handling of one input.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Explains the selected row in plain sentences, for users who are learning Raft.
+"""The debugger's narrator, which explains the selected diagram row in plain sentences for users who are learning Raft.
 
 Statements about the run come from its trace. Statements about the protocol must hold for every run.
-A `Turn` is one step of one node; `turn.input_kind` is the kind of its input. See `diagram` for the kinds of row.
+A `Turn` is one node's handling of one input, such as a message or a timer. See `diagram` for the kinds of row.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The WHY pane: the causal chain of the selected row, or the output of the last command."""
+"""The debugger's WHY pane: the causal chain of the selected row, or the output of the last command."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Finds the causes and effects of the selected row, using only the causal links recorded in the trace.
+"""Finds the causes and effects of the selected row in the debugger's diagram, from the causal links in the trace.
 
-A fold is a row of collapsed routine messages, and a `Turn` is one step of one node.
+A `Reason` is one entry in a causal chain. A fold is a row of collapsed routine messages. A `Turn` is one node's
+handling of one input.
 """
 
 from __future__ import annotations
@@ -51,7 +52,10 @@ def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reaso
 
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """Find the first later row that was caused by the selected fold, and return its latest cause in the fold."""
+    """Return the entry in the selected fold that led to a later row, or None.
+
+    Only the first later row with a cause in the fold is considered, and its latest such cause is returned.
+    """
     fold = selection.row(view, ui)
     fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"

@@ -64,7 +64,7 @@ def row_index_of_message(branch: Branch, opened: Opened, message: int) -> int | 
     if record is None or message in row_index.of_message:
         return row_index.of_message.get(message)
     end = record.received or record.lost
-    return None if end is None else _place_of_fold(row_index, end.step, lambda row: message in row.messages)
+    return None if end is None else _index_of_fold(row_index, end.step, lambda row: message in row.messages)
 
 
 def row_index_of_step(branch: Branch, opened: Opened, step: int) -> int | None:
@@ -72,10 +72,10 @@ def row_index_of_step(branch: Branch, opened: Opened, step: int) -> int | None:
     row_index = index_rows(branch, opened)
     if step in row_index.of_step:
         return row_index.of_step[step]
-    return _place_of_fold(row_index, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
+    return _index_of_fold(row_index, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
 
 
-def _place_of_fold(row_index: RowIndex, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
+def _index_of_fold(row_index: RowIndex, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
     """Return the index of the fold that contains a row for which `shows` is true, or None.
 
     A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
@@ -108,7 +108,7 @@ def row(view: DebugView, ui: UiState) -> DiagramRow | None:
 
 
 def turn(diagram_row: DiagramRow, message: int) -> Turn | None:
-    """Return the step that received `message`, else the most significant step of the row."""
+    """Return the turn (one node's handling of one input) that received `message`, else the row's most important one."""
     if message in diagram_row.messages and diagram_row.turns:
         return diagram_row.turns[diagram_row.messages.index(message)]
     return max(diagram_row.turns, key=_importance_of_turn, default=None)

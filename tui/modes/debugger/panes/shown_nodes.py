@@ -1,9 +1,9 @@
-"""Selects the nodes that get a column in the diagram, and sorts them by number or by partition side.
+"""Selects the nodes that get a column in the debugger's diagram, and sorts them by number or by partition side.
 
 Invariants:
 - Nodes involved in the selected row are shown.
-- Sorting by side uses the latest partition up to the selected row, else the first one, so columns never move during
-  a partition.
+- Columns never move during a partition. Sorting by side uses the latest partition that began at or before the selected
+  row, or the run's first partition if none has begun yet.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The status line: the selected message, the search and the branches."""
+"""The debugger's status line: the selected message, the search and the branches."""
 
 from __future__ import annotations
 

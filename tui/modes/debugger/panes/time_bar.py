@@ -1,4 +1,4 @@
-"""The time bar: an overview of the whole run, with leader terms, faults and the selected step.
+"""The debugger's time bar: an overview of the whole run, with leader terms, faults and the selected step.
 
 During a search, it marks the matches instead of the faults.
 """
@@ -22,7 +22,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     at_us = selection.at_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
     cells = max(1, width - len(times) - 1)
-    line = list(_line_of_leaders(branch, cells, ui.filter))
+    line = list(_leader_bar(branch, cells, ui.filter))
     line[_cell(at_us, branch.length_us, cells)] = ("●", "marked")
     return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
 
@@ -32,7 +32,7 @@ def _cell(at_us: int, length_us: int, cells: int) -> int:
 
 
 @lru_cache(maxsize=8)
-def _line_of_leaders(branch: Branch, cells: int, search: str) -> tuple[Span, ...]:
+def _leader_bar(branch: Branch, cells: int, search: str) -> tuple[Span, ...]:
     """Draw the bar without the selection. Leaderless periods are drawn last, so that short ones stay visible."""
     trace = branch.trace
     steps = {turn.step: turn.at_us for turn in trace.changes_on_all_nodes("role")}

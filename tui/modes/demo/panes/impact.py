@@ -1,10 +1,13 @@
-"""The customer impact of a run as one large number in the demo, such as "10 customers charged twice".
+"""Shows a run's customer impact in the demo as one large number, such as "10 customers charged twice".
 
-If the incident spec has a [demo] section, the number is that section's counter. Otherwise it is the first counter that
-has a `bad` condition, or the number of table rows with a bad value, until the verdict replaces it with the violation
-count.
+The number is the first of these that is available:
+1. The number that the incident spec defines in [demo.counter] (see `scenarios.spec.demo`).
+2. The violation count, once the run has a verdict.
+3. The first counter in the spec's [view] section that has a limit, such as `bad = "> 10"` (see `scenarios.spec.view`).
+4. The number of rows in the [view] table, such as orders, that have a bad value.
 
 The number is never red before the verdict, because a run can count effects of the fault and still pass.
+The module also provides the label that marks a replayed run as recorded.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ class Impact(msgspec.Struct, frozen=True):
 
 
 def impact_of(run: RunView, demo_counter: HeadlineNumber | None = None) -> Impact | None:
-    """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is the spec's demo counter."""
+    """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is [demo.counter], if any."""
     if demo_counter is not None:
         number = headline_number(run, demo_counter) if run.workload_start_ns else None
         style = VERDICT_STYLES[run.outcome.verdict] if run.outcome is not None else "text"
@@ -90,7 +93,7 @@ def recording_label(run_dir: str) -> str:
 
 
 def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
-    """Render one run's state and impact in exactly `IMPACT_LINES` lines."""
+    """Render the state and large impact number of one variant's run (`side`), in exactly `IMPACT_LINES` lines."""
     run = view.runs.get(side)
     status, style = run_state_text(view, side)
     if run is not None and run.outcome is not None:

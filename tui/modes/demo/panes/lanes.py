@@ -1,6 +1,7 @@
 """The demo's simplified timeline, with one horizontal lane for each recent fault and each relevant process of a run.
 
-Runs that are shown together share one time axis. Processes beyond about `LANES_MAX` are only counted.
+Runs that are shown together share one time axis. About `LANES_MAX` processes get a lane, and the number of remaining
+processes is shown instead of their lanes.
 """
 
 from __future__ import annotations

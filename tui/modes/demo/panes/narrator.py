@@ -1,6 +1,7 @@
-"""The demo's narrator: one statement about the current run, or how to retry it.
+"""The demo's narrator: up to two lines that describe the current run, or tell the presenter what to do next.
 
-The text follows the records and the verdict. An inconclusive run is reported as inconclusive.
+The text is based on the run's actual records and verdict, so an inconclusive run is reported as inconclusive.
+A side is one of the two runs: "broken", or "canonical" for the fixed variant.
 """
 
 from __future__ import annotations
@@ -43,19 +44,19 @@ def _sentence(view: IncidentView, ui: UiState) -> Sentence:
         case "question":
             run = view.runs.get("broken")
             return (
-                _sentence_of_side(view, "broken")
+                _describe_run(view, "broken")
                 if run is not None and run.lost_reason
                 else ("Ask the audience this question, then press n.", "dim")
             )
         case "remedies":
             return "Ask the audience this question, then press n.", "dim"
         case "lesson":
-            return _sentence_of_lesson(view)
+            return _compare_results(view)
         case side:
-            return _sentence_of_side(view, side)
+            return _describe_run(view, side)
 
 
-def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
+def _describe_run(view: IncidentView, side: str) -> Sentence:
     """Describe one run: the spec's caption if one applies, else its progress or its verdict."""
     run = view.runs.get(side)
     if side in view.queued_sides:
@@ -91,7 +92,7 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     return f"The {variant_name(side)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
 
 
-def _sentence_of_lesson(view: IncidentView) -> Sentence:
+def _compare_results(view: IncidentView) -> Sentence:
     """Compare the two results, or else report the run that is unfinished or inconclusive."""
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
         same = "faults" if view.runs["broken"].faults else "load"
@@ -101,5 +102,5 @@ def _sentence_of_lesson(view: IncidentView) -> Sentence:
         run = view.runs.get(side)
         if run is None or not run.is_over:
             return f"The {variant_name(side)} run has not finished yet.", "dim"
-    broken, fixed = (_sentence_of_side(view, side) for side in SIDES)
+    broken, fixed = (_describe_run(view, side) for side in SIDES)
     return broken if broken[1] == "warn" else fixed

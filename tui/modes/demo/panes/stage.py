@@ -1,6 +1,7 @@
 """The main pane of the demo, with one layout per step: question, broken run, fixes, fixed run and lesson.
 
 All content comes from the incident spec and from real runs. When space is short, blank lines are dropped before text.
+A side is one of the two runs: "broken", or "canonical" for the fixed variant.
 """
 
 from __future__ import annotations

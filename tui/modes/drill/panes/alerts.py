@@ -1,4 +1,4 @@
-"""The ALERTS pane: the alerts and hints, or the service objective until the first alert fires."""
+"""The ALERTS pane of the on-call console: the alerts (pages) and hints, or the service objective until one fires."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The batch bar: the result of each batch and the time until the next one."""
+"""The drill's batch bar: the result of each batch (one run of the workload) and the time until the next one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The CHANGES pane: the service's change log, oldest first."""
+"""The CHANGES pane of the on-call console: the service's change log, oldest first."""
 
 from __future__ import annotations
 

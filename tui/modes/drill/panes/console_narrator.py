@@ -8,7 +8,7 @@ from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
-# Offer a hint if there is no diagnosis this many batches after the page.
+# Offer a hint if there is still no diagnosis this many batch intervals after the first page.
 STUCK_BATCHES = 3
 UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
 _DIALOG_ADVICE = {

@@ -1,4 +1,4 @@
-"""The LOG pane: the merged log of one batch, optionally filtered by process or text."""
+"""The LOG pane of the on-call console: the merged log of one batch, optionally filtered by process or text."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 
 def lines(view: DrillView, ui: UiState) -> tuple[ObservedLine, ...]:
     """Return the log lines that match the filters."""
-    observation = _batch_lines(view, ui)
+    observation = _shown_observation(view, ui)
     return observation.matching(ui.filter, ui.of(DrillState).process_filter)
 
 
-def _batch_lines(view: DrillView, ui: UiState) -> BatchObservation:
+def _shown_observation(view: DrillView, ui: UiState) -> BatchObservation:
     batch = view.shown_batch(ui.of(DrillState).batch)
     return batch.observation if batch is not None else BatchObservation()
 
@@ -45,13 +45,16 @@ def line(view: DrillView, ui: UiState) -> ObservedLine | None:
 def followable_id(view: DrillView, ui: UiState) -> str:
     """Return an ID from the selected line that other processes also logged, such as an order or a key, or "".
 
-    Prefer names to numbers, then other values to process names, then the most frequent value. Skip the current filter,
-    and values so common that they identify a peer rather than a request.
+    The current filter is skipped, as are values so common that they identify a peer rather than a request. Among the
+    remaining values, prefer in this order:
+    1. Values that contain a letter.
+    2. Values that are not process names.
+    3. The value that occurs in the most lines.
     """
     selected_line = line(view, ui)
     if selected_line is None:
         return ""
-    observation = _batch_lines(view, ui)
+    observation = _shown_observation(view, ui)
     processes = {entry.name for entry in observation.processes} | {entry.process for entry in observation.lines}
     names: list[tuple[bool, bool, int, str]] = []
     for value in dict.fromkeys(
@@ -72,7 +75,7 @@ def followable_id(view: DrillView, ui: UiState) -> str:
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render as many complete log lines around the selection as fit."""
     matches = lines(view, ui)
-    observation = _batch_lines(view, ui)
+    observation = _shown_observation(view, ui)
     if not matches:
         return fit([((_explain_empty_log(view, ui, observation), "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_index(view, ui)

@@ -1,6 +1,7 @@
-"""The METRICS pane: event counts per batch, with the largest deviations from the baseline first.
+"""The METRICS pane of the on-call console: event counts per batch, with the most unusual ones first.
 
-The counts come from log records. A deviation may be the cause, a symptom or noise; the pane does not distinguish them.
+The counts come from log records. Each is compared with the baseline, the clean batches before the incident.
+A deviation may be the cause, a symptom or noise; the pane does not distinguish them.
 """
 
 from __future__ import annotations
@@ -64,7 +65,11 @@ def _baseline_batches(view: DrillView) -> list[Batch]:
 
 
 def _deviation(name: str, baseline: list[Batch], last: Batch | None) -> float:
-    """Return a metric's relative deviation beyond the baseline's own spread, which takes two batches to estimate."""
+    """Return how far a metric in batch `last` lies outside its normal range, relative to its baseline maximum.
+
+    The normal range is the baseline's minimum to maximum, widened on each side by the difference between the two.
+    Return 0 if there are too few baseline batches to estimate it.
+    """
     if last is None or len(baseline) < BASELINE_BATCHES_MIN or last in baseline:
         return 0.0
     baseline_counts = [batch.observation.counts.get(name, 0) for batch in baseline]

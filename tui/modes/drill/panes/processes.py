@@ -1,4 +1,7 @@
-"""The PROCESSES pane: each process's state, start count and longest log gap, compared with the baseline."""
+"""The PROCESSES pane of the on-call console: each process's state, start count and longest log gap.
+
+A log gap is the time between two log lines. One that is much longer than in a healthy batch suggests a pause.
+"""
 
 from __future__ import annotations
 

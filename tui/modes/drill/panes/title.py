@@ -1,4 +1,4 @@
-"""The title bar: the page status, batch and level. It names the incident only in the debrief."""
+"""The drill's title bar: the alert status, batch number and level. It names the incident only in the debrief."""
 
 from __future__ import annotations
 

@@ -1,11 +1,12 @@
-"""A run diagram that draws each node as one large colored cell, to show dozens of nodes converging.
+"""A diagram for the run panel that draws each node as a colored box, to show dozens of nodes converging.
 
-An incident selects this diagram with `cells = true` in the [view] section of its spec. Each row of the run's table
-becomes a cell, colored by the row's first column. `all_runs` holds the broken and fixed runs that are displayed.
+An incident selects it with `cells = true` in the [view] section of its spec (see `scenarios.spec.view`). The diagram
+replaces the run's table, which has one row per node. Each row becomes a box, called a cell here, whose color shows
+whether the value in the first column is good or bad. `all_runs` holds the broken and fixed runs that are displayed.
 
 Invariants:
 - Color is never the only signal: each cell has a name and a glyph or value.
-- All cells have the largest size at which all fit. They are ordered by name, identically in both runs.
+- All cells have the same size, the largest that fits. They are ordered by name, identically in both runs.
 - The cell of a paused or dead process shows only that state.
 """
 
@@ -74,7 +75,7 @@ def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, hei
 
 
 def _correct_count(correct: int, total: int) -> Span:
-    """Count the correct rows. Use the check mark and its color only if all are correct."""
+    """Render the number of nodes with a correct value, in green with a check mark only if that is all of them."""
     return (f"{total} of {total} ✓", "good") if correct == total else (f"{correct} of {total}", "title")
 
 
@@ -93,7 +94,10 @@ def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
 
 
 def _cell_text(name: str, value: str, width: int, glyph: str = "") -> str:
-    """Label a cell with its value if it fits, or else its glyph. An unspaced digit would look like part of the name."""
+    """Return a cell's label: the name followed by the value if it fits, or else by the glyph.
+
+    If there is no room for a space, the glyph is used, because a digit would look like part of the name.
+    """
     short = glyph or value
     label = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")
     return f" {label}" if width >= PADDED_WIDTH_MIN else label

@@ -1,6 +1,7 @@
 """Bar charts of an incident run's values over time, as defined by the `[[view.curve]]` tables of the incident spec.
 
-A chart's vertical axis runs from `-curve.depth` to `curve.full`.
+The charts appear at the bottom of the run panel. A `Curve` (see `scenarios.spec.view`) defines one chart, whose
+vertical axis runs from `-curve.depth` to `curve.full`. Each `Cell` is one sample: a value and its time.
 
 Invariants:
 - The broken and fixed runs share the time and value scales.

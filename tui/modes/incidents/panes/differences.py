@@ -1,4 +1,7 @@
-"""The comparison pane: root cause, differences between the broken and fixed runs, the fix, and the lesson.
+"""The comparison pane, which explains the result once an incident's broken and fixed runs have both finished.
+
+From top to bottom, it shows the root cause, a table of the values that differ between the runs, the totals, the
+settings of the fix, and the lesson. `scenarios.watch.differences` computes the differences; this module lays them out.
 
 Invariants:
 - A column that does not fit is omitted and counted, never truncated.
@@ -87,7 +90,10 @@ def _parts(
 
 
 def _reproduced_incident(view: IncidentView) -> bool:
-    """Return whether the pair reproduced the spec's incident. Manual faults may have had another root cause."""
+    """Return whether the broken run failed and the fixed run passed, without any action by the user.
+
+    Only then does the spec's root cause apply, because a fault that the user injected may have had a different one.
+    """
     return (
         view.pair is not None
         and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]

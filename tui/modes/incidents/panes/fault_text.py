@@ -1,7 +1,11 @@
 """Short descriptions of a run's faults, such as "paused w1 for 2.5 s, inside the window".
 
-Similar faults are described once, with all their targets. A partition is named after its smaller side.
-`fault.do` is the kind of a fault, and "the window" is the interval in which a fault triggers the incident's bug.
+The incident panes use them for labels and narration. Similar faults are described once, with all their targets.
+
+Terms:
+- `fault.do` is the kind of a fault, such as "pause" or "cut" (a partition).
+- A link fault affects the network between processes rather than a process.
+- The window is the interval in which a fault triggers the incident's bug.
 """
 
 from __future__ import annotations
@@ -55,7 +59,11 @@ _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 class Target(NamedTuple):
     """The target of a fault.
 
-    `names` depends on `kind`: the isolated nodes, the two ends of the affected links, or the process or role.
+    `names` depends on `kind`:
+    - "isolated": the nodes on the smaller side of a partition.
+    - "responses", "between" and "one_way": the two ends of the affected links.
+    - "process": the process or role.
+    - "all_links": empty.
     """
 
     kind: Literal["isolated", "all_links", "responses", "between", "one_way", "process"]
@@ -63,7 +71,9 @@ class Target(NamedTuple):
 
 
 def describe_faults(run: RunView, *, with_position: bool = True, with_duration: bool = True) -> list[str]:
-    """Describe each kind of fault once, in injection order. Omit a link fault that a longer identical one covers.
+    """Describe the run's faults in injection order, merging similar ones.
+
+    A link fault is omitted if it occurs during a longer fault of the same kind on the same target.
 
     `with_position` adds whether the fault started inside the vulnerable window. `with_duration` adds how long it lasts.
     """

@@ -1,8 +1,7 @@
-"""The prompt of a frozen manual run: the injection point, the original fault and the keys that respond.
+"""The two-row prompt that asks the user which fault to inject during a manual run.
 
-A manual run freezes before each fault that the incident spec plans (the original fault), and the user decides what to
-inject. The planned faults at that point are called offers. The prompt always has two rows, and each row uses the first
-of several wordings that fits the width.
+A manual run freezes before each fault that the incident spec plans. The prompt says where the run has stopped, offers
+the planned faults ("offers"), and lists the keys that answer. Each row uses the longest wording that fits the width.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
 """The narrator of the incident screens: a sentence or two on the run in progress or on its result.
 
-The text is the most important fact that currently holds, derived from the run's events. A side is a variant of the
-incident: "broken", or "canonical" for the fixed one. A fault with a negative `step` was injected by the user.
+The narrator picks the most important current fact from the run's events, and suggests the next key to press.
+
+Terms:
+- A side is a variant of the incident: "broken", or "canonical" for the fixed one.
+- A rule is a property that the incident's oracle checks. Each violation names the rule that it breaks.
+- In a manual run, the user chooses the faults. A fault that the user injected has a negative `step`.
 """
 
 from __future__ import annotations
@@ -281,7 +285,7 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> S
 
 
 def _describe_manual_run(incident: IncidentDetails, run: RunView, outcome: Outcome) -> str:
-    """Describe the manual actions, their result, and what `v` would repeat."""
+    """Describe the user's actions in a manual run, their result, and what the `v` key (run both) would repeat."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
     result = f"{outcome.verdict} with {_violations(outcome.violations.count)}"
     final_outcome = replace(outcome, settings=outcome.settings | run.settings)  # includes changes made during the run
@@ -332,7 +336,7 @@ def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
 
 
 def _still_needed(incident: IncidentDetails, outcome: Outcome) -> str:
-    """Name the missing settings of the minimal fix, or failing that the other settings of the fixed variant."""
+    """Name the settings of the minimal fix that the run lacked, or else the fixed variant's other missing settings."""
     if lacking := incident.missing_fix(outcome):
         return (
             f" The fix also needs {join_names(lacking, 3)}."

@@ -1,7 +1,11 @@
-"""The summary row below the title of the incident screens.
+"""The summary row ("pulse") below the title of the incident screens.
 
-During a run, the row has one state glyph per process. Afterward, it lists the faults that the broken and fixed runs
-shared, or the changed settings of a single run and their result. In the catalog, it lists the main keys.
+Its content depends on the situation:
+- In the catalog: the main keys.
+- During a run: one state glyph per process, and the number of records written.
+- After comparable broken and fixed runs: the faults that both had.
+- After a run with changed settings: the changes and their result.
+- After a manual run: a fix that was applied too late, or the unmet coverage conditions, if any.
 """
 
 from __future__ import annotations
@@ -70,7 +74,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _faults_that_fit(run: RunView, max_width: int) -> str:
-    """List the faults. Drop positions and durations, which the timeline shows, before dropping a fault."""
+    """List the faults in `max_width` cells. To save space, omit their timing details first, and then whole faults."""
     forms = [
         describe_faults(run),
         describe_faults(run, with_position=False),
@@ -118,7 +122,7 @@ def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
 
 
 def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """List the unmet conditions of an inconclusive manual run whose violations fill the verdict pane."""
+    """List the unmet coverage conditions of an inconclusive manual run, if its violations fill the verdict pane."""
     state = ui.of(IncidentState)
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
     if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:

@@ -1,4 +1,4 @@
-"""A diagram of a consistent-hashing ring, with server status inside it.
+"""A diagram for the run panel that draws servers on a consistent-hashing ring, with their status inside it.
 
 Each arc is drawn with the last digit of its owner's name. If a server has been removed from the ring, the next server
 clockwise owns its arc.

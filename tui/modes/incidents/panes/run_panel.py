@@ -1,15 +1,17 @@
-"""The panel of one incident run: its state, counters, diagram or table, and charts.
+"""The run panel, which shows one incident run: a state line, counters, a table or diagram, and charts.
 
-The [view] section of the incident spec defines the content. The broken and fixed runs (the two sides) each have a
-panel, and `all_runs` holds the runs whose panels must line up. A column is decisive if the spec gives it a condition
-(`bad`, `good`, `same_as` or `until`) that colors its values.
+The broken and fixed runs (the two sides) each have a panel. Functions take the `run` to draw, and `all_runs`, the runs
+whose panels must line up with each other.
+
+The [view] section of the incident spec defines the content (see `scenarios.spec.view`). A typical table has one row
+per order and a column such as "charges". A column can have a condition, such as `bad = "> 1"`, that colors its values.
 
 Invariants:
-- A red value comes from such a condition, not from the oracle, and has a glyph. Only the first line shows the verdict.
-- If not all rows fit, rows that are red on either side or named by a violation are kept. In a zoomed pane, the
-  other rows follow them and can be scrolled into view.
-- Corresponding rows are at the same height on both sides.
-- Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest.
+- Red means that a value meets a condition, not that the run failed. The verdict appears only on the state line.
+- A red value also has a glyph, for terminals without color.
+- Corresponding rows are at the same height in both panels.
+- If not all rows fit, the most relevant ones are shown (see `_select_rows`). A zoomed panel can scroll to the others.
+- If not all columns fit, whole columns are hidden, starting with those without a condition. The heading shows "+N".
 """
 
 from __future__ import annotations
@@ -34,7 +36,7 @@ GAP = 2
 CURVE_ROWS = 3  # rows that the cell grid leaves for each chart, if possible
 OMITTED_COUNT_WIDTH = 4  # "  +2"
 NAME_CELLS_MAX = 24
-RACK_CELLS_MIN = 15  # a narrower rack would truncate the state of its servers
+RACK_CELLS_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states
 
 
 def render_rows(view: IncidentView, side: str, ui: UiState, width: int, height: int) -> list[Row]:
@@ -134,7 +136,7 @@ def _do_counters_fit(view: IncidentView, width: int) -> bool:
 
 
 def _state_line(view: IncidentView, side: str) -> list[Span]:
-    """Render the run's state, with a note if it is a manual run."""
+    """Render the run's progress or verdict, with a note if the user chooses or has injected its faults."""
     status, style = run_state_text(view, side)
     run = view.runs.get(side)
     spans: list[Span] = [(f" {status}", style)]
@@ -148,7 +150,7 @@ def _state_line(view: IncidentView, side: str) -> list[Span]:
 
 
 def _counters(run: RunView, max_width: int = 10_000) -> list[Span]:
-    """Render the counters, keeping the decisive ones if not all fit."""
+    """Render the counters. If not all fit, prefer those that have a condition."""
     parts: list[list[Span]] = []
     for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
         glyph, style = counter_glyph_and_style(run, i)
@@ -168,7 +170,7 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
     if first := scrolling.first_row(ui, hidden):
         names = list(dict.fromkeys((*names, *all_names)))[first : first + len(names)]
     texts = _cell_texts(run, names)
-    named = _named_by_verdict(run)
+    named = _rows_named_by_violations(run)
     texts_by_run = [_cell_texts(side_run, names) for side_run in all_runs]
     first_offset = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
     widths = [
@@ -202,7 +204,7 @@ def _table(run: RunView, all_runs: list[RunView], ui: UiState, width: int, heigh
 
 
 def _cell_texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
-    """Map each row to its rendered cells."""
+    """Map each row name to its formatted values, one per column."""
     now_ns = run.ended_ns or run.now_ns
     texts = {name: [_cell_text(run, name, i, now_ns) for i in range(len(run.view.column))] for name in names}
     for name in names if run.view.rows == "process" else ():
@@ -211,17 +213,17 @@ def _cell_texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
 
 
 def _columns_that_fit(columns: tuple[Column, ...], widths: list[int], max_width: int) -> list[int]:
-    """Return the indexes of the columns that fit, preferring decisive ones and leaving room to count the rest."""
+    """Return the indexes of the columns that fit, preferring those with a condition and leaving room for "+N"."""
     kept = list(range(len(columns)))
     while len(kept) > 1:
         reserved = OMITTED_COUNT_WIDTH if len(kept) < len(columns) else 0
         if sum(widths[i] + GAP for i in kept) - GAP <= max_width - reserved:
             break
-        kept.remove(max(kept, key=lambda i: (not _is_decisive_column(columns[i]), i)))
+        kept.remove(max(kept, key=lambda i: (not _has_condition(columns[i]), i)))
     return kept
 
 
-def _is_decisive_column(column: Column) -> bool:
+def _has_condition(column: Column) -> bool:
     return bool(column.bad or column.good or column.same_as or column.until)
 
 
@@ -260,8 +262,13 @@ def _cell_text(run: RunView, name: str, i: int, now_ns: int) -> Span:
 def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> list[str]:
     """Select the rows to show, in their original order, leaving one line to count the omitted ones.
 
-    Rows are preferred in this order: red, named by a violation, different between the sides, with a pending value,
-    green (unless only one run is in progress), most recently changed.
+    Rows are preferred in this order:
+    1. Rows with a red value in either run.
+    2. Rows that a violation names.
+    3. Rows that differ between the runs.
+    4. Rows with a pending value, such as a lock that is still held.
+    5. Rows with a green value, unless one run is in progress and the other is over.
+    6. The most recently changed rows.
     """
     if len(all_names) <= height:
         return all_names
@@ -276,7 +283,7 @@ def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> 
         for name in all_names
     }
     bad = {name for name in all_names for side_run in all_runs if _has_style(side_run, name, "bad")}
-    named = {name for side_run in all_runs for name in _named_by_verdict(side_run)}
+    named = {name for side_run in all_runs for name in _rows_named_by_violations(side_run)}
     differing = {name for name in all_names if _differs_between_sides(all_runs, name)}
     pending = {name for name in all_names for side_run in all_runs if _has_pending_value(side_run, name)}
     good = {
@@ -288,7 +295,7 @@ def _select_rows(all_names: list[str], all_runs: list[RunView], height: int) -> 
     return [name for name in all_names if name in kept]
 
 
-def _named_by_verdict(run: RunView) -> frozenset[str]:
+def _rows_named_by_violations(run: RunView) -> frozenset[str]:
     """Return the rows that the run's violations concern."""
     if run.outcome is None or run.outcome.verdict != "FAIL":
         return frozenset()
@@ -300,7 +307,7 @@ def _named_by_verdict(run: RunView) -> frozenset[str]:
 
 
 def _has_pending_value(run: RunView, name: str) -> bool:
-    """Return whether a row has a value in an `until` column that has not been cleared yet."""
+    """Return whether a row has a value that a later record should clear, such as a held lock (see `Column.until`)."""
     cells = run.rows.get(name, {})
     return any(
         column.until and (cell := cells.get(i)) is not None and cell.value is not None
@@ -309,7 +316,7 @@ def _has_pending_value(run: RunView, name: str) -> bool:
 
 
 def _differs_between_sides(all_runs: list[RunView], name: str) -> bool:
-    """Return whether a row's values rank differently in two runs that both have verdicts."""
+    """Return whether both runs have verdicts and rate one of the row's values differently (bad, neutral or good)."""
     if len(all_runs) < 2 or any(run.outcome is None for run in all_runs):
         return False
     return any(len({rank_of_cell(run, name, i) for run in all_runs}) > 1 for i in range(len(all_runs[0].view.column)))

@@ -26,7 +26,7 @@ PHASES = {
 CHANGED_MARK = "*"  # marks a setting that differs from the spec
 NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
 _NUMBERED = re.compile(r"[a-z]+\d+")
-# Maps each result of `display_state` to the lab's node state whose glyph and style it borrows.
+# Processes are drawn like lab nodes. Maps each result of `display_state` to the node state with the same appearance.
 _NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "down": "dead", "exited": "learner"}
 
 
@@ -143,5 +143,5 @@ def effective_target(run: RunView, fault: ObservedFault) -> str:
 
 
 def has_manual_actions(run: RunView) -> bool:
-    """Return whether the user injected a fault or action, which has no step in the spec."""
+    """Return whether the user injected a fault or action that the spec did not plan."""
     return any(fault.step < 0 for fault in run.faults)

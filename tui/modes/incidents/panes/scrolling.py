@@ -29,7 +29,8 @@ def describe_hidden_rows(ui: UiState, hidden: int) -> str:
 def last_offset(render: Callable[[UiState], list[Row]], ui: UiState) -> int:
     """Return the scroll offset at which a pane shows its last row, or 0 if the pane does not scroll.
 
-    A pane chooses between a diagram and a table as it renders, so only its output shows how far it can scroll.
+    `render` draws the pane for a UI state. It has to be called, because only the output shows whether the pane is
+    currently a scrollable table or a diagram.
     """
     end = render(replace(ui, scroll=OFFSET_MAX))
     if render(replace(ui, scroll=0)) == end:

@@ -1,9 +1,10 @@
-"""A run diagram that groups servers by rack, and the server labels that it shares with the ring diagram and the table.
+"""Draws servers in the run panel: the rack diagram, and the server labels that the ring diagram and table also use.
 
-A label shows the server's process state and its current activity, which is the first column of the run's table.
+Each server is one row of the run's table (see `scenarios.spec.view`). Its label shows its process state and its
+current activity, which is the value in the table's first column.
 
-The process state from the runner takes precedence over the process's own records. Activity that a process reported
-before its latest restart is ignored.
+The activity comes from the server's own records, so it can be out of date. It is replaced by "paused" or "down" while
+the process is not running, and ignored if it was recorded before the latest restart.
 """
 
 from __future__ import annotations
@@ -90,7 +91,7 @@ def _last_start_ns(process: ObservedProcess) -> int:
 def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]]:
     """Render a server's values from column `first` on, each after its column title.
 
-    A column with `stage` entries holds phrases that explain themselves, so its title is omitted.
+    The title is omitted for a column that shows a state as a phrase (`Column.stage`), which needs no label.
     """
     parts: list[list[Span]] = []
     for i, column in enumerate(run.view.column):

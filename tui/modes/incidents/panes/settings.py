@@ -1,7 +1,7 @@
 """The settings pane of the run screen: each setting's value in the broken and fixed variants (the two sides).
 
-An arrow marks a value that applies only to the next run. A star marks a displayed run's value that differs from the
-spec.
+An arrow (→) marks a value that the user has chosen for the next run. A star (*) marks a value that the displayed run
+used instead of the spec's default.
 """
 
 from __future__ import annotations

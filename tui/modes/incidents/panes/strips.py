@@ -1,7 +1,7 @@
-"""A run diagram that draws a process's array of counters, such as a Count-Min sketch, as a strip of shaded cells.
+"""A diagram for the run panel that draws an array of counters, such as a Count-Min sketch, as a strip of shaded cells.
 
-The diagram is the run's table, whose last column (`strip = true` in the incident spec) holds the array. A darker cell
-is a fuller counter. The process can also highlight entries, which are drawn as `MARK`.
+It is the run's table with a strip as the last column (`strip = true`, see `scenarios.spec.view`). The higher a counter,
+the denser its shade. The process that records the array can also highlight entries, which are drawn as `MARK`.
 
 Invariants:
 - All strips share one scale and wrap over the same number of lines.

@@ -1,11 +1,13 @@
-"""A run diagram for a table with too many rows to list, such as 100 keys on three replicas.
+"""A diagram for the run panel that condenses a table with too many rows to list, such as 100 keys on three replicas.
 
-Each column of the table becomes a tile, a grid with one glyph per row. A row has the same position in every tile, and
-in both the broken and the fixed run. Its glyph is ✖ or ✓ if the value meets the spec's `bad` or `good` condition, a dot
-if there is no value, and otherwise the value's first letter.
+Each table column (a replica) becomes a tile: a grid with one glyph per table row (a key). A key has the same position
+in every tile, and in both the broken and the fixed run. The glyphs are:
+- ✖ or ✓ if the value meets the column's `bad` or `good` condition (see `scenarios.spec.view`).
+- A dot if there is no value.
+- Otherwise, the value's first letter.
 
-If the rows do not fit, each glyph shows the worst of several rows and the title notes the ratio (`1:4`). A tile named
-after a server also shows the state of that process.
+If the grid is too small, each glyph shows the worst of several rows, and the title gives the ratio (`1:4`). If a column
+is named after a server, its tile also shows the state of that process.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ The vulnerable window is the interval, defined in the incident spec, in which a 
 Invariants:
 - A process lane shows the state reported by the runner (up, paused or down), with marks for the process's records.
 - The broken and fixed runs (the two sides) share one time axis.
-- If not all lanes fit, processes without events on either side are hidden first, and those with bad values last.
+- If not all lanes fit, idle processes are hidden first. Processes with a bad value in the run's table are hidden last.
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ def legend(width: int, entries: int = len(LEGEND), *, ascii: bool = False) -> Ro
 
 
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
-    """Map processes to lane priorities: 0 with a bad value, 1 with events. Quiet processes are omitted."""
+    """Map process names to priorities: 0 (highest) with a bad value in the table, 1 with events. Omit the others."""
     priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
         name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
@@ -127,7 +127,7 @@ class TimeAxis:
 
 
 def has_events(run: RunView, process: ObservedProcess) -> bool:
-    """Return whether a process has record marks, or paused, exited or restarted before the workload ended."""
+    """Return whether a process's lane shows anything: a record, or a pause, exit or restart during the workload."""
     had_outage = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
     return (
         had_outage

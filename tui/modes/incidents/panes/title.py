@@ -37,8 +37,10 @@ def _parts(
 ) -> list[list[Span]]:
     """Return the parts of the title, most important first.
 
-    Three options shorten the title: `brief` omits badges and labels, `compact` writes progress as "2/12 s", and an
-    empty `verb` omits the word "running".
+    Three options shorten the title:
+    - `brief` omits the INCIDENT badge and other details. For a comparable pair, it also omits "broken" and "fixed".
+    - `compact` writes progress as "2/12 s".
+    - An empty `verb` omits the word "running".
     """
     badge = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.awaits_input) else []
     if ui.screen == "incidents" or view.incident is None:
@@ -83,7 +85,7 @@ def _parts(
 
 
 def _change_marker(view: IncidentView, side: str) -> str:
-    """Return a star if the side's run used settings other than its defaults."""
+    """Return a star if the run of this variant (`side`) used settings other than the variant's defaults."""
     run = view.runs.get(side)
     changed = run is not None and any(
         run.settings.get(setting.name, setting.default(side)) != setting.default(side) for setting in view.settings

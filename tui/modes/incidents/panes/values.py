@@ -1,8 +1,10 @@
-"""Glyphs, styles and gauges for the values in a run panel.
+"""Chooses the glyph and color of each value in a run panel, and draws gauges.
 
-The conditions in the incident spec give each value of a run's table a rank: -1 bad, 0 neutral or 1 good. A bad value
-that occurs in both the broken and the fixed run, or in a run that passed, is an effect of the fault rather than of the
-bug, and is never shown in red.
+The incident spec rates values with conditions such as `bad = "> 1"` (see `scenarios.spec.view`). The result is a rank:
+-1 for bad (red ✖), 0 for neutral, or 1 for good (green ✓).
+
+Red is reserved for effects of the bug. A bad value that also occurs in the other run, or in a run that passed, is an
+effect of the injected fault, and is shown as a warning (▒) instead.
 
 In every function, `name` is the name of a table row and `i` is the index of a column or counter.
 """
@@ -20,7 +22,7 @@ _STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}
 
 
 def style_of(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """Return the glyph and style of a server's value, regardless of the other values in its row."""
+    """Return the glyph and style of one value. Unlike `glyph_and_style`, never show a bad value as handled."""
     rank = rank_of_cell(run, name, i)
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, name, i) else _STYLES[rank]
 
@@ -40,7 +42,7 @@ def _may_still_reach_minimum(counter: Column) -> bool:
 
 
 def glyph_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """Return the glyph and style of a row's value in column `i`."""
+    """Return the glyph and style of one value. A bad value is shown as good if `is_fault_handled` is true for it."""
     rank = rank_of_cell(run, name, i)
     if rank < 0 and _is_caused_by_fault(run, name, i):
         return ("✓", "good") if is_fault_handled(run, name, i) else CAUSED_BY_FAULT

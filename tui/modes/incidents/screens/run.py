@@ -141,7 +141,7 @@ class RunScreen(ModeScreen):
 
 
 def parts_that_fit(parts: Row, max_width: int) -> Row:
-    """Keep the leading parts that fit completely, and count the rest."""
+    """Keep the leading parts that fit completely, followed by "+N" for the omitted ones."""
     kept = len(parts)
     while kept and width_of(parts[:kept]) + OMITTED_COUNT_WIDTH * (kept < len(parts)) > max_width:
         kept -= 1

@@ -1,4 +1,4 @@
-"""The targets of a fault key, and previews of a command's effect."""
+"""Determines the nodes that a fault key applies to, and previews a command's effect below the lab's prompt."""
 
 from __future__ import annotations
 

@@ -3,8 +3,8 @@
 Invariants:
 - Similar lines differ only in the reporting node and in measurements, which are shown as a range. In a large cluster,
   they may also differ in the node that they are about.
-- No group spans a landmark (an operator action, a new leader, a check result), an opposite event (SUSPECT and CLEAR),
-  or a gap longer than `GROUP_GAP_MAX_US`.
+- A group ends at a landmark (an operator action, a new leader, a check result), after a gap longer than
+  `GROUP_GAP_MAX_US`, or when one of its nodes reports the opposite event, such as CLEAR after SUSPECT.
 - A group takes the position of its first line. No line is lost: the `times` add up to the number of input lines.
 - Groups are ordered by event time, except that an event reported `REORDER_MAX_US` or more late stays in arrival order.
 """

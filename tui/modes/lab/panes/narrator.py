@@ -132,7 +132,7 @@ def has_priority(view: ClusterView) -> bool:
 
 
 def situation(view: ClusterView) -> Hashable:
-    """Identify what the sentence describes. The result stays equal while only a backlog or an elapsed time changes."""
+    """Return a key for the situation that the sentence describes. It ignores changing backlogs and elapsed times."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _no_write_commits:
         stalled = [(quorum.leader, quorum.count) for quorum in quorum_statuses(view) if quorum.status == NO_WRITES]

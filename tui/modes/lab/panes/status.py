@@ -14,7 +14,13 @@ NAMES_MAX = 8
 
 
 def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    """Return the targets, last command and undo action, or a getting-started hint for a new user."""
+    """Return the status row, or a getting-started hint for a new user.
+
+    From left to right, the row shows:
+    - The target nodes and whether the fault keys are disarmed, or "observer" for a read-only client.
+    - The filter, if any.
+    - The last command and the undo action. A recent leader change temporarily replaces both.
+    """
     state = ui.of(LabState)
     if ui.is_new_user and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
         return [_getting_started_hint(width)]

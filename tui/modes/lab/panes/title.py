@@ -38,7 +38,7 @@ ESSENTIAL_PRIORITY = 3  # parts up to this priority are essential
 
 
 def _fit_parts(parts: list[Part], free: int, separator: int) -> list[tuple[int, list[Span]]]:
-    """Return (place, spans) for the parts that fit. A long form never displaces an essential part."""
+    """Return (position, spans) for the parts that fit. A part is shortened if an essential part needs the space."""
     ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
     reserved = sum(separator + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
     shown: list[tuple[int, list[Span]]] = []

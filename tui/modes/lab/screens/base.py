@@ -12,7 +12,7 @@ from tui.state import Row, UiState
 class LabScreen(ModeScreen):
     """A screen that shows the cluster view.
 
-    `TITLE`, `PULSE` and `NARRATOR` name the entries of `LabMode.panes` that draw the title bar, the one-line cluster
+    `TITLE`, `SUMMARY` and `NARRATOR` name the entries of `LabMode.panes` that draw the title bar, the one-line cluster
     summary below it, and the sentences below the panes.
     """
 

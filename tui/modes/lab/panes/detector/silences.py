@@ -1,11 +1,13 @@
 """Reconstructs the silences between a peer's heartbeats, and when each failure detector convicts the peer.
 
-An observer reports a few times per second. Each report has the heartbeat arrivals and the statistics that φ is computed
-from, so φ and the conviction times are known for every moment in between. All times are lab times.
+This is the data for the φ chart. An observer is the node that monitors the peer. To convict a peer is to mark it down.
+
+The observer reports a few times per second. Each report has the heartbeat arrivals and the statistics that φ is
+computed from, so φ and the conviction times can be computed for every moment in between. All times are lab times.
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
-- The deciding detector's conviction agrees with the observer's reports, and with its retained verdicts.
+- For the detector that the observer actually uses, convictions agree with the observer's reports and verdicts.
 """
 
 from __future__ import annotations
@@ -96,7 +98,7 @@ def outage_during(periods: Sequence[Outage], start_us: Micros, end_us: Micros) -
 
 
 def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
-    """Remove the convictions of each silence in which the observer, contrary to the computation, did not convict.
+    """Remove the computed convictions of each silence in which the observer did not actually convict the peer.
 
     An observer that is starved of CPU time discounts its own pauses. A heartbeat can hide that from its next report.
     """

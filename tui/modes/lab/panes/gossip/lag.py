@@ -1,7 +1,11 @@
-"""The LAG pane: how far each observer's view of each peer is behind the newest reported view.
+"""The LAG pane: a matrix of how out of date each node's gossip state is for each peer.
+
+A row is an observer, and a column is a subject (the peer). The lag is the number of heartbeats by which the observer's
+copy of the subject's state trails the newest copy that any node has reported.
 
 Invariants:
-- Nodes report at different times. Heartbeats sent after an observer's report (up to `REPORT_AGE_MAX_US`) are not lag.
+- Nodes report at different times, so heartbeats sent after an observer's report do not count as lag. This allowance is
+  limited to `REPORT_AGE_MAX_US`.
 - An observer that cannot report (paused, down or silent) is hatched, never shown as zero.
 """
 

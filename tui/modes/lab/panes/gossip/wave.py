@@ -51,7 +51,7 @@ class Wave(NamedTuple):
         interval_us: The gossip interval, which is the length of a round.
         fanout: The gossip fanout. Both settings are those in force when the rumor started.
         learned: Maps each informed node to the round in which it received the rumor, and the sender.
-        cut_since_us: When the oldest active partition began, or a future time if there is none.
+        partitioned_since_us: When the oldest active partition began, or a future time if there is none.
         last_round: The round in which the last node was reached, or the current round while the rumor is spreading.
     """
 

@@ -1,7 +1,11 @@
 """The PHI SUSPICION pane: a matrix with a row per observer and a column per subject, ordered by partition side.
 
-φ is the failure detector's suspicion level. A column of high values is a silent node, such a row is an observer that
-was paused, and off-diagonal blocks are a partition. A verdict is an observer's decision to suspect or clear a node.
+φ is the failure detector's suspicion level. A verdict is an observer's decision to suspect or clear a node.
+
+Patterns of high values:
+- A column: the subject is silent.
+- A row: the observer was paused.
+- Blocks off the diagonal: a partition.
 
 Invariants:
 - An observer that is down or paused is hatched, never shown as zero.

@@ -1,7 +1,7 @@
 """The REPLICATION pane: each follower's match index, next index, lag and last acknowledgement.
 
-The values are the leader's view; the glyph and cause show the follower's actual state. `✓` marks followers that have
-all committed entries.
+The numbers are the leader's view. Each row also has a status glyph and the cause of any lag, which show the follower's
+actual state. `✓` marks followers that have all committed entries.
 """
 
 from __future__ import annotations
