@@ -1,1 +1,1 @@
-"""Leader election and distributed locks."""
+"""Leader election and distributed lock incidents: two holders at once, a leaked lock, or no stable leader."""

@@ -1,7 +1,7 @@
 """Clients of the CDN edge: light visitors, partners with a higher quota, and abusers.
 
 Runs as the processes `visitors`, `partners`, `abusers` and `again` in the cms-collateral incident, in which an
-undersized Count-Min sketch rate-limits ordinary visitors.
+undersized Count-Min sketch rate-limits ordinary visitors. `again` is the visitors' second visit.
 
 The traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
 determine which clients collide in the sketch. They come from ranges reserved for documentation and benchmarking (RFC

@@ -12,7 +12,11 @@ Process args:
     look_ms: The interval between trace events that describe the sketch.
     visitor: The IP address whose counters are highlighted in the view.
 
-Settings: `sketch`, `update`, `allowlist`, `overflow_monitor`.
+Settings:
+    sketch: The sketch's width and depth, as in "256x2".
+    update: "conservative" increments only the lowest of a client's counters.
+    allowlist: "exact" gives partners exact counters.
+    overflow_monitor: "on" enables the alarm.
 """
 
 from __future__ import annotations

@@ -129,7 +129,7 @@ def _abusers_over_limit(origin_requests: list[Line], abusers: list[str]) -> Iter
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    """Return whether the alarm fired at the first sample above the threshold, and at no other time."""
+    """Return whether the error bound alarm fired at the first sample above the threshold, and at no other time."""
     totals_over_threshold = [
         line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ALARM_THRESHOLD
     ]

@@ -3,7 +3,7 @@
 Runs as the process `origin` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits
 ordinary visitors.
 
-This process writes one ledger record per pipeline of requests, before it responds.
+This process writes one ledger record per batch of pipelined requests, before it responds.
 """
 
 from __future__ import annotations

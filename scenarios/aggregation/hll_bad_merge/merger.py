@@ -10,8 +10,12 @@ Invariants:
 - The published total, or the reason for rejecting the sketches, is recorded in the ledger before it is shown.
 - Keys written to Redis are deleted by the merge or expire after ten minutes, because the server may be the user's own.
 
-Process args: `shards` (the workload). Settings: `merge`, and `seed`, which determines whether the sketches are already
-in Redis.
+Process args: `shards` (the workload).
+
+Settings:
+    merge: "registers" merges without any check, and "pfmerge" uses Redis. The other methods first reduce the sketches
+        to their lowest precision, and "checked" also rejects different hash seeds.
+    seed: With "redis", the shards have counted directly in Redis, so their sketches are merged there.
 """
 
 from __future__ import annotations

@@ -39,8 +39,10 @@ return 1
 class CentralCounter:
     """A fixed-window limiter whose window starts at the user's first request.
 
-    `atomic` returns whether to set the TTL in the same script as the increment. `after_first_increment` is a failpoint
-    that is awaited after a window's first increment, and before the separate EXPIRE call if there is one.
+    Args:
+        atomic: Returns whether to set the TTL in the same script as the increment.
+        after_first_increment: A failpoint. It is awaited after a window's first increment, and before the separate
+            EXPIRE call if there is one.
     """
 
     def __init__(

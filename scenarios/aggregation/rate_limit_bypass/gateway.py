@@ -4,7 +4,7 @@ Runs as the processes `gw1` to `gw5` in the rate-limit-bypass incident, in which
 limit separately.
 
 Broken variant: each gateway counts locally. Fixed variant: all gateways share one counter in Redis. The other limiters
-are used by the metamorphic cases.
+are alternatives that the test cases in `play.py` try.
 
 Process args:
     service: The upstream process.
@@ -13,7 +13,11 @@ Process args:
     sync_ms: The interval between syncs of the async_sync limiter.
     patience_ms: The timeout for Redis calls.
 
-Settings: `limiter`, `window`, `atomic_expire`, `fail_mode`.
+Settings:
+    limiter: "local", "local_fifth" (local, with a fifth of the limit), "central", "leased" or "async_sync".
+    window: "fixed" or "sliding". The last two limiters support only "fixed".
+    atomic_expire: "lua" increments a central counter and sets its TTL in one script.
+    fail_mode: "open" admits requests while Redis is unreachable; otherwise they are rejected.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 In this incident, five API gateways each enforce a rate limit separately.
 
-Workload: 4,995 requests from mallory, 400 from carol.
+Workload: 4,995 requests from the abusive user mallory, and 400 from the legitimate user carol.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the limiter.
 """

@@ -2,7 +2,7 @@
 
 In this incident, an oversized token bucket admits a burst that overloads a fraud service.
 
-Workload: an idle minute, then 6,000 requests at once.
+Workload: the user mallory is idle for a minute and then sends 6,000 requests at once, while carol sends steadily.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the token bucket.
 """

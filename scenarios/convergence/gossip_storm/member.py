@@ -3,14 +3,15 @@
 Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
 restart.
 
-Slots move between nodes in ranges of 20. Each move has an epoch, a number that orders it among all moves.
+A slot is a shard of the key space, and the slot map says which node owns each slot. During the rolling restart,
+`rollout.py` moves slots between nodes in ranges of 20. Each move has an epoch, a number that orders it among all moves.
 
 Invariants:
 - The owner of a range publishes its epoch as one of its gossip keys. Nodes that are not part of a move learn of it only
   by gossip.
 - The slot map and the gossip state about other nodes survive a restart.
-- The fanout boost lasts for a limited time after the map changes, so extra messages are sent only while there is an
-  update to spread.
+- With `boost=on`, a node gossips to more peers for a limited time after its map changes (the fanout boost), so extra
+  messages are sent only while there is an update to spread.
 """
 
 from __future__ import annotations

@@ -8,8 +8,9 @@ that the receiver lacks, with push-pull and a temporary fanout boost.
 
 The node persists a map change before acting on it, and a restarted node resumes from the saved map.
 
-Process args: `nodes` (the cluster size; nodes are named `n1`, `n2`, …), `second_ms` (1,000 multiplied by the run's
-time scale).
+Process args:
+    nodes: The cluster size. Nodes are named `n1`, `n2`, …
+    second_ms: How long one second lasts at the run's time scale, in milliseconds.
 """
 
 from __future__ import annotations

@@ -6,8 +6,11 @@ restart.
 The rollout process records each move ("moved") in its ledger. It also samples the maps on the nodes' disks; each "map"
 record has the number of its sample in the field `look`.
 
-Violations: each second that convergence takes beyond two seconds after the last move, and each request after that
-deadline that finds no owner within five hops.
+The maps must converge within two seconds of the last move.
+
+Violations:
+- One for each second, or part of a second, by which convergence misses that deadline.
+- One for each request after the deadline that finds no owner within five hops.
 
 Coverage (required for a conclusive run): every node was restarted, every range moved, the clients sent requests, and
 all nodes were running after the last move. A node that is down has a stale map for a different reason.
@@ -94,7 +97,7 @@ def _group_samples(maps: Iterable[Line]) -> list[MapSample]:
 def _overdue_seconds(
     samples: list[MapSample], last_move_ns: int, end_ns: int, second_ns: float
 ) -> Iterator[tuple[int, MapSample]]:
-    """Yield the number of each second started after the deadline, with the last sample taken before it."""
+    """Yield (1, sample), (2, sample), … for each second past the deadline, with the latest sample at its start."""
     allowed_ns = CONVERGENCE_DEADLINE_MS * second_ns / 1_000
     second = 0
     while last_move_ns + allowed_ns + second * second_ns < end_ns:

@@ -5,7 +5,7 @@ during a rolling restart.
 
 Before a node is restarted, its slots move permanently to the previously restarted node. Only this process moves slots,
 so it always knows the actual owners. It records every node's map four times per second until all maps are correct. The
-fixed variant also reports the convergence lag (`sli`).
+fixed variant also reports how far the maps lag behind the moves (the `sli` setting).
 
 Invariants:
 - Maps are read from the nodes' disks, so the result does not depend on what the nodes report.

@@ -3,11 +3,14 @@
 Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
 restart.
 
+A slot is a shard of the key space, and slots change owner in ranges of 20. A claim names a range's owner, and its epoch
+is the sequence number of the move that assigned the range.
+
 Invariants:
 - Of two claims to a range, the higher epoch wins, and the greater owner name breaks ties. Nodes that have received the
   same claims have the same map, regardless of order or duplicates.
-- Only the rollout assigns epochs, and it uses each one once.
-- A client trusts any node: MOVED corrects one slot, and a fetched map replaces the whole cache.
+- Only the rolling restart (`rollout.py`) assigns epochs, and it uses each one once.
+- A client trusts any node: a MOVED redirect corrects one slot, and a fetched map replaces the whole cache.
 """
 
 from __future__ import annotations

@@ -73,7 +73,10 @@ def _is_in_round(line: Line, kind: str, round_: int) -> bool:
 
 
 def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
-    """Yield a round's acknowledged writes that are missing from the dump. Each field checked has one last writer."""
+    """Yield a violation for each acknowledged write of a round whose value is not in the dumps.
+
+    `updates` must contain only the last write of the round to each field, because an overwritten value looks lost.
+    """
     stored = _stored_profiles(dumps)
     dump_ns = first_dump_ns(dumps)
     for line in (

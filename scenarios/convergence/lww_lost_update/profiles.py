@@ -5,8 +5,10 @@ Part of the lww-lost-update incident, in which last-write-wins conflict resoluti
 With `row` granularity (broken), an update reads the profile, changes one field and writes the whole object back. With
 `column` granularity (fixed), it writes only that field.
 
-A conditional update goes through a register in the run's Raft store. It succeeds only if the cell is unchanged since it
-was read, and its timestamp is greater than the one it replaces.
+The last-write-wins store has no compare-and-set, so a conditional update uses the run's Raft store for it. Each cell
+(one column of one profile) has a `Register` there, which holds its latest conditional update. An update first replaces
+the register, which succeeds only if the register is unchanged since it was read. It then writes the cell, with a
+timestamp greater than the one it replaces.
 """
 
 from __future__ import annotations
@@ -55,7 +57,10 @@ class Profiles:
         )
 
     async def _compare_and_set(self, user: str, field: str, value: str, granularity: str) -> Reply:
-        """Update a field conditionally. If the register is ahead of the store, complete that write first and retry."""
+        """Update a field conditionally, retrying until the compare-and-set succeeds.
+
+        A register that is newer than its cell belongs to an unfinished update, which is completed first.
+        """
         assert self._kv is not None
         while True:
             cells = await self._read(user, QUORUM)

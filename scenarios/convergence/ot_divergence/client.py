@@ -2,6 +2,9 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
+Transforming an operation shifts its positions to account for a concurrent edit. An editor sends one operation at a time
+to the server (`operation_log.py`), and buffers later edits until that operation is acknowledged:
+
 | state | in flight | buffer | on local edit | on acknowledgment | on remote operation |
 |---|---|---|---|---|---|
 | synchronized | – | – | send it | | apply it |
@@ -12,8 +15,9 @@ Invariants:
 - A remote operation and the pending local operations are transformed against each other before either is used. The
   broken variant skips this step (see `Policy`).
 - At most one operation is in flight, so the server always knows which of the author's operations it builds on.
-- Without local echo, the text is never ahead of the server's and only the server transforms. An operation then carries
-  the revision in which it was written, even if later revisions arrive before it is sent.
+- Local echo shows an edit before the server acknowledges it. Without it, the text is never ahead of the server's and
+  only the server transforms. An operation then carries the revision in which it was written, even if later revisions
+  arrive before it is sent.
 """
 
 from __future__ import annotations
@@ -40,7 +44,12 @@ class Policy(msgspec.Struct, frozen=True):
 
 
 class Client:
-    """One editor's OT state. `sequence` numbers the editor's last operation that the server has accepted."""
+    """One editor's copy of the text, and its unacknowledged edits.
+
+    Args:
+        revision: The number of entries of the server's log that `text` includes.
+        sequence: The sequence number of this editor's last operation that the server has accepted.
+    """
 
     def __init__(self, name: str, text: str, revision: int = 0, sequence: int = 0) -> None:
         self.name = name
@@ -73,7 +82,7 @@ class Client:
         return self._in_flight is not None or self._buffered_keystrokes > 0
 
     def edit(self, operation: Operation, policy: Policy, keystroke_count: int = 1) -> None:
-        """Buffer a local edit. Without local echo nothing may be pending, since the user cannot see that text yet."""
+        """Buffer a local edit. Without local echo, the caller must first wait until `is_busy` is False."""
         assert policy.has_local_echo or not self.is_busy
         if policy.has_local_echo:
             self.text = apply(self.text, operation)

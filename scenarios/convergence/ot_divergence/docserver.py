@@ -7,7 +7,7 @@ Broken variant (`save=last_wins`): any saved text overwrites the document. Fixed
 save is accepted only if it matches the server's text. With `topology=p2p`, the server has no current text to compare
 with.
 
-An operation is recorded in the ledger before it is published to followers.
+An operation is recorded in the ledger before the editors can fetch it with `follow`.
 
 Process args: `workload` (contains the initial draft). RPC methods: `open`, `submit`, `follow`, `save`, `until_saved`.
 """

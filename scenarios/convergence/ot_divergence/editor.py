@@ -61,7 +61,12 @@ async def _save(process: Process, text: str, server: RpcClient) -> None:
 
 
 class _PendingKeystroke:
-    """A keystroke with its history `index`. `was_echoed` is whether it was shown without waiting for the server."""
+    """A keystroke that has not been acknowledged yet.
+
+    Attributes:
+        index: The index of its record in the history.
+        was_echoed: Whether it was shown without waiting for the server.
+    """
 
     def __init__(self, index: int, keystroke: Keystroke, typed_s: float) -> None:
         self.index = index

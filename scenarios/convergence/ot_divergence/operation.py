@@ -6,8 +6,8 @@ An operation is a sequence of parts that traverse the text from the start: `3` k
 and `-2` deletes two. The text after the last part is kept. `(3, "ab", -2)` turns "one two" into "oneabwo".
 
 Invariants:
-- TP1: applying `a` and then `b` transformed over `a` gives the same text as applying `b` and then `a` transformed over
-  `b`.
+- Transformation property 1 (TP1): two concurrent operations give the same text in either order, provided that the
+  second is transformed over the first.
 - Operations are normalized: no empty parts, no adjacent parts of the same kind, and inserts before deletes.
 - Parts that extend past the end of the text are clipped, like string slices. Correct editors never produce them.
 

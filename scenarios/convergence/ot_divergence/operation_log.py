@@ -5,7 +5,7 @@ Part of the ot-divergence incident, in which the copies of a shared document div
 Invariants:
 - Revision n is the text after the first n entries, and every editor receives the same entries in the same order.
 - An operation based on an older revision is transformed over all later entries. No pair of operations is ever
-  transformed in two different orders, so TP1 is sufficient.
+  transformed in two different orders, so the property TP1 (see `operation.py`) is sufficient for convergence.
 - A resubmitted operation is applied only once.
 
 Source: Nichols, Curtis, Dixon and Lamping, "High-latency, low-bandwidth windowing in the Jupiter collaboration system"

@@ -1,6 +1,10 @@
-"""A peer-to-peer editing session (`topology=p2p`): each editor serves its own operations and polls the others'.
+"""A peer-to-peer editing session (`topology=p2p`): each editor serves its edits over RPC and polls the other editors.
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
+This module does the networking, and `peers.Peer` transforms and applies the edits. Each edit travels as a
+`peers.Request`, which is an operation with a version vector, not an RPC request. A site is an editor's index in the
+list of editors.
 
 An editor starts polling only after its first local edit, so the first edits of all editors are concurrent.
 """
@@ -21,7 +25,11 @@ from scenarios.kit.rpc import OK, RpcClient, serve
 
 
 class PeerSession:
-    """A `Session` that exchanges operations directly with the other editors."""
+    """An editor's direct connection to the other editors. It implements `Session` from `session.py` in this package.
+
+    Attributes:
+        settled: Set once every editor has finished typing and all their edits have arrived.
+    """
 
     def __init__(self, process: Process) -> None:
         self.on_change: Callable[[Operation], None] = lambda _operation: None
@@ -42,6 +50,7 @@ class PeerSession:
 
     @property
     def revision(self) -> int:
+        """The number of operations applied to the text, from all editors."""
         return sum(self._peer.version)
 
     @property
@@ -50,22 +59,27 @@ class PeerSession:
 
     @property
     def is_locked(self) -> bool:
+        """Always False: a local edit never waits for another editor."""
         return False
 
     async def open(self) -> None:
+        """Start serving this editor's edits and polling the other editors."""
         await serve(self._process.socket_path(self._process.name), {"follow": self._handle_follow}, self._process.tasks)
         for name in self._editors:
             if name != self._process.name:
                 self._process.tasks.create_task(self._follow(name))
 
     def edit(self, operation: Operation, keystroke_count: int) -> None:
+        """Apply a local edit and make it available to the other editors."""
         self._add_own_request(self._peer.edit(operation, keystroke_count))
 
     def leave(self) -> None:
+        """Announce that the user has finished typing, by publishing a final empty operation."""
         self._add_own_request(self._peer.edit(NO_OP, 0, is_final=True))
         self._check_settled()
 
     def _add_own_request(self, request: Request) -> None:
+        """Add a local edit to those that the other editors can fetch, and wake their waiting polls."""
         self._local_requests.append(request)
         self._has_edited.set()
         self._process.tasks.create_task(self._notify_waiters())
@@ -96,7 +110,10 @@ class PeerSession:
             self._check_settled()
 
     def _record_received_request(self, request: Request) -> None:
-        """Trace a remote operation. `pending` is the number of local operations that its author had not seen."""
+        """Trace a remote edit that was just applied, and note whether it was its author's last.
+
+        The trace event's `pending` field counts the concurrent local edits: those that the author had not seen.
+        """
         unseen = len(self._local_requests) - request.version[self._site]
         self._process.trace("text.heard", by=self._editors[request.site], keys=request.keystroke_count, pending=unseen)
         if request.is_final:

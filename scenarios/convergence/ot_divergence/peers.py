@@ -2,12 +2,16 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
+Each editor has a `Peer`, which holds its copy of the text, and is identified by its index, called its site. As in the
+literature, a `Request` is an edit that one editor broadcasts to the others; it has no response.
+
 Invariants:
 - Each operation carries a version vector and is applied only after everything that its author had seen.
 - Before it is applied, it is transformed over all concurrent operations, along a path of reachable document states.
 
-Different paths give the same result only if the transformation satisfies TP2. These functions do not, and neither do
-any others for plain inserts and deletes. Two editors never need TP2, but three can diverge permanently.
+Transformation property 2 (TP2) requires that transforming an operation along different paths gives the same result. The
+functions in `operation.py` do not satisfy it, and neither do any others for plain inserts and deletes. Two editors
+never need TP2, but three can diverge permanently.
 
 Sources: Ressel, Nitsche-Ruhland and Gunzenhäuser, "An integrating, transformation-oriented approach to concurrency
 control and undo in group editors" (CSCW 1996), for the path through intermediate states; Randolph, Boucheneb, Imine and
@@ -24,7 +28,13 @@ VersionVector = tuple[int, ...]  # version vector: the number of operations appl
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True):
-    """An untransformed operation from editor number `site`, written for the text that had the vector `version`."""
+    """One edit as its author made it, before any transformation.
+
+    Attributes:
+        site: The author's index among the editors.
+        version: The version vector of the text that the author edited.
+        is_final: Whether the author has finished typing.
+    """
 
     site: int
     version: VersionVector
@@ -34,7 +44,7 @@ class Request(msgspec.Struct, frozen=True, array_like=True):
 
 
 class Peer:
-    """The replica of editor `site`, one of `editor_count` editors."""
+    """One editor's copy of the text. `site` is the editor's index among the `editor_count` editors."""
 
     def __init__(self, site: int, editor_count: int, text: str) -> None:
         self.text = text

@@ -18,7 +18,7 @@ class Session(Protocol):
     Attributes:
         on_change: Called with the operation that a remote edit or an acknowledgment applied to the text.
         on_edits_dropped: Called when the pending edits are discarded and will never be sent.
-        settled: Set once all editors have left and all their operations have arrived.
+        settled: Set once all editors have finished typing and all their operations have arrived.
     """
 
     on_change: Callable[[Operation], None]

@@ -64,7 +64,10 @@ class BoundedCounter(msgspec.Struct, frozen=True):
         return sum(given.get(replica, 0) for replica, given in self.rights.items()) - sum(self.taken.values())
 
     def rights_of(self, replica: str) -> int:
-        """Return how much a replica may decrement without coordination. Its own stale state can only underestimate."""
+        """Return how much a replica may decrement without coordination.
+
+        For the local replica, the result can be too low if a transfer has not been merged yet, but never too high.
+        """
         received = sum(given.get(replica, 0) for given in self.rights.values())
         transferred = sum(count for receiver, count in self.rights.get(replica, {}).items() if receiver != replica)
         return received - transferred - self.taken.get(replica, 0)

@@ -2,7 +2,8 @@
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 
-`PnCounterReplica` is the broken variant, and `BoundedCounterReplica` the fixed one.
+`PnCounterReplica` is the broken variant, and `BoundedCounterReplica` the fixed one. In the latter, the shops divide the
+stock into rights, each of which permits the sale of one unit (see `counters.py`).
 
 Invariants:
 - A sale needs no coordination, unless the shop has run out of rights and requests more from its peer.
@@ -10,7 +11,12 @@ Invariants:
   increments (`tells=news`) is not.
 - With `saves=each_sale`, a sale is persisted before the response, so a crash cannot restore sold units.
 
-Settings: `local_check`, `tells`, `rights_transfer`, `reclaim`, `saves`.
+Settings:
+    local_check: "on" stops sales from a PN-counter when the local replica shows no stock.
+    tells: What a PN-counter sync sends: the whole counter ("state"), or the number of new sales ("news").
+    rights_transfer: "on" lets a shop request rights from its peer.
+    reclaim: "when_silent" takes over the peer's rights if that request gets no response.
+    saves: "each_sale" persists the counter with every sale.
 """
 
 from __future__ import annotations

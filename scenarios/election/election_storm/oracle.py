@@ -4,8 +4,11 @@ Part of the election-storm incident, in which a short election timeout causes en
 
 The network flap is the 10 s period in which the incident adds latency to all links between the Raft nodes.
 
-Violations: each half second of the flap without an acknowledged write, if such gaps total more than 1.5 s, and any
-operation that is not linearizable.
+A gap is a period of at least 0.5 s during the flap in which no write is acknowledged.
+
+Violations:
+- If the gaps total more than 1.5 s, one for each full half second of a gap.
+- Any operation that is not linearizable.
 
 Coverage (required for a conclusive run): the flap lasted its full duration, there was a leader before it, and every
 writer kept sending requests.

@@ -6,6 +6,8 @@ The caller chooses how safe each operation is:
 - `acquire` sets the key and its TTL in one command (`SET NX PX`). Acquiring without a TTL and then calling `extend`
   leaves a window for a crash.
 - With an owner, `extend` and `release` compare it atomically. Without one, they act on any worker's hold.
+
+A worker can also keep a lease, a separate key with a TTL that shows that its process is running (see `reaper.py`).
 """
 
 from __future__ import annotations

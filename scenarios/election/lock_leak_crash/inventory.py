@@ -3,8 +3,8 @@
 Runs as the process `inventory` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
 reservations locked.
 
-This process is the same in both variants. It records every sale that is requested; only the holds prevent selling a
-unit twice.
+A hold is a worker's reservation of one unit, stored as a Redis key (see `holds.py`). This process is the same in both
+variants. It records every sale that is requested; only the holds prevent selling a unit twice.
 
 A record is durable before the response is sent, and a worker reports the end of its hold before deleting the key. Each
 hold's interval in the ledger therefore starts after the key was set and ends before the worker deletes it.

@@ -2,13 +2,12 @@
 
 In this incident, a crashed checkout worker leaves its stock reservations locked.
 
-Workload: 80 purchases for 40 units.
+Workload: 80 purchases for 40 units. Five purchases are in progress on the worker w1 when it crashes, twenty request the
+same product afterwards, and one has a long checkout. Times and durations are in ticks of 100 ms, multiplied by the
+run's time scale.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the TTL, heartbeat
 and crash cleanup.
-
-Five purchases are in progress on w1 when it crashes, twenty request the same product afterwards, and one has a long
-checkout. Times and durations are in ticks of 100 ms, multiplied by the run's time scale.
 """
 
 from __future__ import annotations

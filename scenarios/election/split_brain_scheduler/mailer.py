@@ -7,7 +7,8 @@ This process does not deduplicate, so a repeated request is sent again. Broken v
 scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can
 register its token with `fence` and then read `state` without racing the old leader.
 
-A ledger record is durable before it is acknowledged or appears in `state`.
+Each job is due in a numbered slot, a one-second period (see `scheduler.py`). A ledger record is durable before it is
+acknowledged or appears in `state`.
 
 Settings: `fencing`, read on every request.
 """

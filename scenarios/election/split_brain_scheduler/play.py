@@ -25,7 +25,7 @@ RECIPIENTS_PER_BATCH = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return the jobs with the slots in which they are due. Only the newsletter's name is random."""
+    """Return the jobs, each with the one-second slot in which it is due. Only the newsletter's name is random."""
     periodic_jobs = [
         {"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, PERIODIC_JOBS + 1)
     ]

@@ -54,7 +54,10 @@ class Worker:
         await asyncio.gather(*map(self._retry_until_charged, self._orders))
 
     async def _retry_until_charged(self, order: dict[str, Any]) -> None:
-        """Retry one order until it is charged. Orders retry independently, because a holder may wait for the others."""
+        """Retry one order until it is charged.
+
+        Orders retry independently, because an attempt that holds one lock may wait for the other orders.
+        """
         while True:
             if await self._attempt(order):
                 return

@@ -1,4 +1,4 @@
-"""Oracle: check that the ring store removed no running node and lost no acknowledged write.
+"""Oracle: check that the cluster removed no running node and lost no acknowledged write.
 
 Part of the gc-false-positive incident, in which a Cassandra-style store mistakes a GC pause for a crash and removes the
 node.

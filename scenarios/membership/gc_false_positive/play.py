@@ -22,7 +22,7 @@ KEYS = 2_700
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return keys whose owners rotate, so that the same number of writes queue at a paused node in every run."""
+    """Return keys ordered round-robin by owner node, so that a paused node gets equally many writes in every run."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)])
     placement = Placement({node: Member(1, MemberStatus.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)

@@ -3,13 +3,13 @@
 Part of the local-quorum-divergence incident, in which two datacenters stay diverged after a partition heals.
 
 The auditor process dumps each node's rows as one "held" ledger record. Keys that were written in the last four seconds
-before the dump are not compared, because repair may not have reached them yet. If there are any, the run counts as
-unfinished.
+before the dump are not compared, because repair may not have reached them yet. If there are any, a run that would
+otherwise pass gets the verdict `VACUOUS`.
 
 Violation: the newest value of a key differs between the datacenters. The stored name of this rule is "apart".
 
-Coverage (required for a conclusive run): the partition was injected and healed, and each datacenter received writes to
-most of its keys during the partition.
+Coverage (required for a conclusive run): the partition was injected and healed, and each datacenter's application
+attempted to write most of its keys during the partition. Failed writes count as attempts.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         started_ns, healed_ns = partition_ns
     histories = {writer: records.history(writer) for writer in WRITERS}
     written_key_counts = {
-        writer: len(_keys_written(history, started_ns, healed_ns)) for writer, history in histories.items()
+        writer: len(_keys_attempted(history, started_ns, healed_ns)) for writer, history in histories.items()
     }
     rejected = sum(line["f"] == "put" and line["type"] == "fail" for history in histories.values() for line in history)
     coverage = {
@@ -81,7 +81,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(violations, coverage, metrics, fixed=fix_checks, finished=finished)
 
 
-def _keys_written(history: list[Line], started_ns: int, healed_ns: int) -> set[str]:
+def _keys_attempted(history: list[Line], started_ns: int, healed_ns: int) -> set[str]:
     """Return the keys that a datacenter tried to write during the partition."""
     return {line["value"]["key"] for line in history if _is_put(line) and started_ns < line["time"] < healed_ns}
 

@@ -1,11 +1,11 @@
-"""The operator, who writes configuration version 1 at the start and version 2 while one member is partitioned.
+"""The admin client: it writes configuration version 1 at the start, and version 2 while one member is partitioned.
 
 Runs as the process `admin` in the stale-config-read incident, in which a partitioned member of an etcd-style store
 serves outdated configuration.
 
-The operator is the same in both variants.
+This process is the same in both variants.
 
-Process args: `second_ms` (when version 2 is written).
+Process args: `second_ms` (the time of the second write, in milliseconds after the start).
 """
 
 from __future__ import annotations

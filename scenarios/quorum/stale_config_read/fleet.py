@@ -68,7 +68,7 @@ class Fleet:
             process.history.ok(index, "get", {**details, "version": 0 if entry is None else int(entry.value)})
 
     async def _read(self, first: int, member_count: int, mode: str, min_version: int) -> KeyValue | None:
-        """Read the configuration, moving on to the next member until one returns at least `min_version`."""
+        """Read the configuration, trying the members from `first` onwards until one returns at least `min_version`."""
         while True:
             kv = await open_kv(
                 self._process,

@@ -1,4 +1,4 @@
-"""Oracle: compare the configuration versions that starting services read with the versions that the operator wrote.
+"""Oracle: compare the configuration versions that starting services read with the versions that `admin` wrote.
 
 Part of the stale-config-read incident, in which a partitioned member of an etcd-style store serves outdated
 configuration.

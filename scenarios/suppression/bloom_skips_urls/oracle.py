@@ -102,7 +102,10 @@ def _fetched_again(served: list[Line], new_pages: dict[str, bool]) -> list[Evide
 
 
 def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str, bool]) -> bool:
-    """Return whether the filter was preloaded before the first new page, counting inserts that set no new bit."""
+    """Return whether the filter was preloaded before the first lookup that found a new page.
+
+    Every inserted URL counts towards `PRELOADED_PAGES`, even one that set no new bit.
+    """
     loaded = records.trace("filter", "filter.loaded")
     lookup_times_ns = [
         line["time"]
@@ -117,7 +120,11 @@ def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str,
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    """Return whether exactly one alarm fired by the first sample above the threshold, or none if there was none."""
+    """Return whether the false positive alarm behaved correctly.
+
+    If a sample exceeded `ALARM_THRESHOLD`, the alarm must have fired exactly once, no later than the first such sample.
+    Otherwise it must not have fired.
+    """
     entries_over_threshold = [
         line["entries"] for line in records.trace("filter", "filter.level") if line["error"] > ALARM_THRESHOLD
     ]

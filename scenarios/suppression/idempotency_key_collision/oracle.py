@@ -8,8 +8,8 @@ key is what is under test. The client's history calls a payment an "intent", whi
 
 Violations: a payment is confirmed but not charged, charged twice, rejected, or left with an unknown outcome.
 
-Coverage (required for a conclusive run): six responses were dropped and their payments retried. With the broad key, 25
-payments reused another's key.
+Coverage (required for a conclusive run): six responses were dropped and their payments retried. With the overly broad
+key of the broken variant (`key=user+batch`), 25 payments must also have reused another payment's key.
 """
 
 from __future__ import annotations

@@ -2,8 +2,9 @@
 
 Part of the outbox-double-publish incident, in which an outbox relay crashes and publishes order events twice.
 
-The order service's ledger lists the events. A relay publishes them in batches, and the inventory service (the consumer)
-records each delivery in its ledger as "decremented" or, if it is a recognized duplicate, as "dropped".
+The order service's ledger lists the events. A relay publishes them in batches, and marks each batch as published in the
+outbox table. The inventory service (the consumer) records each delivery in its ledger as "decremented" or, if it is a
+recognized duplicate, as "dropped".
 
 Violations: an event is applied more than once, matches no order, or has not been applied when processing finishes.
 

@@ -6,7 +6,7 @@ Invariants:
 - An order, its event and its ledger entry commit in one transaction.
 - Published rows are marked, not deleted, so they remain available for comparison.
 
-Publishing and marking happen in different systems and cannot be made atomic.
+The relay publishes to the message bus but marks rows in this database, so the two steps cannot be made atomic.
 """
 
 from __future__ import annotations

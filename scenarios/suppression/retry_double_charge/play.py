@@ -21,7 +21,10 @@ OVERLAPPING_RETRIES = 5
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return payments with amounts in cents. The delayed ones are among the first eight, so the run outlasts them."""
+    """Return payments with amounts in cents.
+
+    The payments that the incident delays are among the first eight, so they complete before the run ends.
+    """
     return [{"id": f"p-{number:02}", "cents": rng.randrange(100, 100_000)} for number in range(1, PAYMENTS + 1)]
 
 

@@ -3,13 +3,15 @@
 Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
 locked.
 
-A transfer is open from its prepare to its outcome, or from a saga's debit ("take") to its next step. In the ledgers,
-"stepped" is an applied saga step and "moved" is a transfer within one bank.
+A two-phase transfer is open from its prepare until its commit or abort. With `protocol=saga`, a transfer is open from
+its debit (the step "take") until its next step. In the ledgers, "stepped" is an applied saga step and "moved" is a
+transfer within one bank.
 
 Violations, by their stored rule names:
 - in_doubt: a prepared transfer has no outcome after two seconds (at time scale 1).
 - torn: a transfer is committed at one bank but not at the other.
-- sum: the total balance has changed while no transfer is open, or at the end with only overdue ones open.
+- sum: the total balance differs from the initial one at a time when no transfer is open. The total is also checked at
+  the end of the run, unless a transfer has been open for less than two seconds.
 - word: the outcome reported to a customer differs from the ledgers.
 - strange: a change matches no request, or was applied twice.
 
@@ -127,7 +129,11 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
 
 
 def _open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> set[str]:
-    """Return the transfers that were prepared at both banks, or had begun as a saga, but were not finished at both."""
+    """Return the transfers that were open at `time_ns`.
+
+    A two-phase transfer counts if both banks had prepared it and at least one had not resolved it. A saga counts if its
+    debit had been applied, but neither its credit nor its reversal.
+    """
 
     def happened_before(line: Line | None) -> bool:
         return line is not None and time_ns is not None and line["at_ns"] < time_ns

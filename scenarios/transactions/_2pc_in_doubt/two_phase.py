@@ -6,8 +6,8 @@ locked.
 Invariants:
 - The decision is durable before any bank receives it. The logged decision is sent, even if another was proposed.
 - A decision is retried until every bank has acknowledged it.
-- An in-doubt transfer that is not in progress here is treated as orphaned. `sweep` proposes abort for it and sends
-  whichever decision the log returns.
+- A transfer is in doubt at a bank that has voted yes but has not received the decision. If this coordinator is not
+  running that transfer, it is orphaned: `sweep` proposes abort for it and sends whichever decision the log returns.
 
 Source: Gray and Lamport, "Consensus on Transaction Commit" (2006), §2, for the protocol and where it blocks.
 """

@@ -1,10 +1,10 @@
-"""The airline: it charges the customer through payd, issues tickets and cancels them. It never runs out of seats.
+"""The airline: it charges the customer through the payment service (payd), issues tickets and cancels them.
 
 Runs as the process `flight` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
 Broken variant (choreography): this process subscribes to booking requests and publishes an event for each booked
-flight. Fixed variant: the orchestrator calls it, and repeated steps are idempotent.
+flight. Fixed variant: the orchestrator calls it, and repeated steps are idempotent. It never runs out of seats.
 """
 
 from __future__ import annotations

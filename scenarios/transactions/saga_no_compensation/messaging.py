@@ -26,7 +26,7 @@ FULL = 409  # no place is available
 
 @asynccontextmanager
 async def open_journey_bus(process: Process) -> AsyncIterator[Bus]:
-    """Open the message bus as configured by the `bus`, `delivery` and `ack` settings."""
+    """Open the booking services' message bus, as configured by the `bus`, `delivery` and `ack` settings."""
     qos = 0 if process.setting("delivery") == "qos0" else 1
     async with open_bus(process, process.setting("bus"), qos=qos, auto_ack=process.setting("ack") == "before") as bus:
         yield bus

@@ -3,6 +3,9 @@
 Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
 refunded.
 
+A plan is the saga's list of steps, and a compensation is the action that undoes a step. A saga starts in the phase
+"forward" and ends in "done". If a step is rejected, it moves to "undoing" and ends in "undone" or "stuck".
+
 Invariants:
 - The next action depends only on the plan and the saga's state, so any orchestrator can resume from the log.
 - A compensation stays pending until it is confirmed, or until the orchestrator abandons it and marks the saga `stuck`.

@@ -26,7 +26,10 @@ class SagaConflict(FaultlineError):
 
 
 class SagaLog:
-    """Saga states under `prefix`, which separates runs on a shared store. A key's version is the saga's plus one."""
+    """Saga states under `prefix`, which separates runs on a shared store.
+
+    The store counts a key's versions from 1 and `Saga.version` counts from 0, so a key's version is one higher.
+    """
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv

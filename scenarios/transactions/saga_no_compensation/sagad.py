@@ -1,7 +1,10 @@
-"""The saga coordinator: an orchestrator in the fixed variant, and a passive observer in the broken choreography.
+"""The saga coordinator, which books the flight and then the room, and has the flight refunded if the hotel is full.
 
 Runs as the process `coord` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
+
+Fixed variant (orchestration): this process calls each service and logs the saga's progress. Broken variant
+(choreography): the services react to each other's events, and this process only observes room rejections.
 
 Invariants of the orchestrator:
 - With `ack=after`, a request is acknowledged only once its saga is in the log, so a crash cannot lose it.
@@ -49,7 +52,7 @@ async def main(process: Process) -> None:
 
 
 async def _hit_rejection_failpoint(process: Process, booking: str) -> None:
-    """Hit the failpoint between learning of a rejected room and compensating the flight."""
+    """Reach the failpoint at which the incident crashes this process: after a room rejection, before the refund."""
     await process.failpoint("saga.after_fail_before_compensate", booking=booking)
 
 
