@@ -1,5 +1,8 @@
 """The dashboard's Textual app: displays the events of one session and sends the user's commands to it.
 
+The *session* is the connection to a lab or a recording. The *store* (`tui.shell.store`) holds the cluster view and the
+UI state. A *mode* (`tui.shell.mode`) is one feature of the dashboard, with its own screens and keys.
+
 Invariants:
 - Data flows one way: events go from the session into the store, and each frame computes the panes' rows from the
   store. Keys flow back to the session as commands.

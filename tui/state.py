@@ -1,4 +1,6 @@
-"""The immutable values that the shell, the widgets and the modes share: UI state, prompts and rows.
+"""The immutable values that all parts of the dashboard share: UI state, prompts and rows of styled text.
+
+A *mode* is one feature of the dashboard, such as the lab or the debugger. The *shell* is the part common to all modes.
 
 UI state holds what the user has selected, never facts about the cluster. The shell owns the fields of `UiState`. Each
 mode keeps its own fields in a `ModeState` record inside it.

@@ -5,8 +5,11 @@ the trace a `ProtocolSet` that contains the explainer. Every member has a defaul
 message kinds already gets searches, causal chains, the diagram and the exports.
 
 A turn is one node's handling of one input, a step is one numbered event of the run, and a claim is one checkable line
-of an answer. Three field names are conventions: the targets `leader` and `followers` select nodes by "role" and "term",
-and a pattern that is only a node's name matches changes of its "role" or "leader".
+of an answer. A pattern is a search expression such as `role leader` (see `patterns`).
+
+A node's *fields* are the values that the trace follows (`Explainer.fields`). Three field names have a fixed meaning:
+- "role" and "term" determine which nodes the targets `leader` and `followers` select.
+- "role" and "leader" are the fields whose changes a bare node name, used as a pattern, matches.
 """
 
 from __future__ import annotations
@@ -100,7 +103,10 @@ class Listing(msgspec.Struct, frozen=True):
 
 
 class ViolationSubject(msgspec.Struct, frozen=True):
-    """A violation of `invariant` at `step`. `cited_nodes` are named in the checker's records; None if it cites none."""
+    """The violation to explain: `invariant` was violated at `step`.
+
+    `cited_nodes` are the nodes named in the checker's evidence records, or None if it cites no records.
+    """
 
     step: int
     invariant: str
@@ -173,7 +179,7 @@ class Explainer:
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        """For a question asked too early, return a search for the (step, description) at which its subject appears."""
+        """Return a function that finds a later (step, description) at which a `why` question would have an answer."""
         return None
 
     def explain_violation(

@@ -1,4 +1,4 @@
-"""The lines of an answer: claims with their rendered text."""
+"""Converts claims (the checkable statements of a `why` answer) to the lines that the debugger prints."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ REASONS_MAX: Final = 16
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """One line of an answer. `message` is the id of its message, or 0. Search results have no `claim`."""
+    """One line of an answer: a claim with its text, or a search result, which has no `claim`.
+
+    `message` is the id of the network message that the line is about, or 0.
+    """
 
     step: int
     text: str
@@ -23,7 +26,7 @@ class Reason(msgspec.Struct, frozen=True):
 
 
 def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
-    """Render claims."""
+    """Build one line for each claim."""
     return tuple([Reason(claim.step, render(claim), claim.selected_message, claim) for claim in claims])
 
 

@@ -1,4 +1,7 @@
-"""Finds what is behind a silence between nodes: lost or delayed messages, and process, clock or disk faults.
+"""Finds why one node received nothing from another, for `why` answers about any protocol.
+
+The possible causes are lost or delayed messages, and process, clock or disk faults. A *gap* is a period that is
+missing from a node's trace.
 
 A fault is listed if it caused a loss, or if it was active on one of the nodes at the time. Faults are not ranked.
 """

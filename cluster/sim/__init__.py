@@ -2,6 +2,13 @@
 
 `run.run(setup)` runs one seed and returns its `Outcome`. `shrink.shrink(outcome)` minimizes a failing run.
 
+Terms:
+- *Setup*: all inputs of a run, including the seed (`setup.Setup`).
+- *World*: the simulated cluster, with its event queue and virtual clock (`world.World`). A *step* runs one event.
+- *Host*: the simulated machine of one node. Its *replica* is the node's protocol state machine.
+- *Policy*: the protocol settings of the nodes (`cluster.core.policy.Policy`).
+- *Monitor*: the checker of one invariant (see `cluster.check`).
+
 Invariants:
 - The same setup produces the same trace, byte for byte, on any machine and with any Python hash seed.
 - The replica, the write-ahead log format, the fault plan and the monitors are the code that a live lab runs. Only the

@@ -1,4 +1,8 @@
-"""The final client of a run, which reads the data back and checks that no acknowledged write was lost."""
+"""The final client of a simulated run, which reads the data back and checks that no acknowledged write was lost.
+
+The workload writes two kinds of keys: *hot keys*, which all clients share, and *slots*, each with a single writer and
+an increasing value. A write was lost if a slot holds less than its last acknowledged value.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +33,7 @@ class Auditor(Client):
 
     @property
     def pending_description(self) -> str:
+        """The read that is still unanswered, as text for a failure report, or "" if all have succeeded."""
         return f"no node had responded to {self._remaining_reads[0]}" if self._remaining_reads else ""
 
     def _choose(self) -> Operation:

@@ -1,7 +1,10 @@
 """Simulated clients. Each runs one operation at a time and records an exact history for the checkers.
 
+Clients use two kinds of keys. A *hot key* is shared by all clients, and its history is checked for linearizability.
+A *slot* has a single writer and an increasing value, which makes a lost write easy to detect.
+
 Invariants:
-- No value is written twice. A slot is a key with a single writer and an increasing value.
+- No value is written twice.
 - A hot key is retired after about 200 operations, because an unknown outcome stays open in the checker forever.
 - An unknown outcome ends the logical process in the history; the client continues under a new process id.
 - A read without a response has failed, since reads have no effect. A write without a response has an unknown outcome.

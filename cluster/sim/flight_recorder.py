@@ -2,6 +2,7 @@
 
 A repro stores this recording, so that `debug` and `replay` can still show the failure after the simulator has changed.
 Memory and size are bounded: only the newest items are kept, preceded by the state of the cluster where they start.
+An *item* is a lab event, a lost message or a turn (one node's handling of one input).
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _ITEMS_PER_FRAME: Final = 64
 
 
 class _NodeStep(NamedTuple):
-    """A turn, with all fields of its node afterwards."""
+    """A turn, with the values of its node's traced fields (role, term and so on) after the turn."""
 
     turn: Turn
     fields: tuple[Value, ...]
@@ -127,7 +128,7 @@ class _FlightRecorder:
         self._earlier_events[subject] = event
 
     def encode(self, bytes_max: int) -> bytes:
-        """Return the frames, halving the window until they fit."""
+        """Encode the window as recording frames, dropping its older half until they fit in `bytes_max`."""
         while True:
             frames = b"".join((*self._event_frames(), *self._turn_frames()))
             if len(frames) <= bytes_max or len(self._window) <= 1:
@@ -144,7 +145,7 @@ class _FlightRecorder:
             yield from encode_event_frames(tuple(events[start : start + _ITEMS_PER_FRAME]))
 
     def _turn_frames(self) -> Iterator[bytes]:
-        """Yield frames in the order of the run: a reader uses that order for steps at the same time."""
+        """Yield the frames of the turns and losses in run order, which a reader uses to order simultaneous steps."""
         for node, reports in groupby(self._turn_reports(), key=lambda report: report[0]):
             notes = [note for _, note in reports]
             for start in range(0, len(notes), _ITEMS_PER_FRAME):

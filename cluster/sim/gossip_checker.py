@@ -1,6 +1,7 @@
-"""Checks the gossip and failure detector invariants of a simulated run.
+"""Checks the gossip and failure detector invariants of a simulated run, with one monitor (checker) per invariant.
 
-Invariant: checking does not depend on a listener, and changes neither the steps nor the trace hash of a passing run.
+Invariant: the checks run whether or not a `RunListener` is attached, and change neither the steps nor the trace hash
+of a passing run.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The hot keys that all clients share. Keys are named `GENERATION/kNUMBER`, so they sort by generation.
+"""The hot keys: the few keys that all simulated clients share, so that their operations conflict.
+
+A *generation* is a fresh set of keys that replaces the previous one. Keys are named `GENERATION/kNUMBER`, so they sort
+by generation.
 
 Invariant: the generation only increases. A key of an earlier generation is never chosen again, so the checker can
 finish with it and free its history.

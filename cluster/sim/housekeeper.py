@@ -1,6 +1,7 @@
 """A maintenance client that periodically deletes retired hot keys and compacts the store's revision history.
 
-Without it, the store would grow without bound in a long run, and so would every snapshot and restart.
+Without it, the store would grow without bound in a long run, and so would every snapshot and restart. The workload
+regularly retires its shared keys and moves on to a fresh set, called a *generation* (see `hot_keys`).
 
 Invariants:
 - It has its own random stream, so a run that ends before its first round is the same without it.

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 
 class _OpenRequest:
+    """A command that has no result yet, with its deadline and its result callback."""
+
     def __init__(
         self,
         command: LeaderCommand,
@@ -71,6 +73,7 @@ class LeaderRequests:
                 self._world.later(RETRY_US, self._attempt, entry)
 
     def stop(self) -> None:
+        """Report the results that are already known, and abandon the other requests."""
         self.update()
         self._open.clear()
 

@@ -1,4 +1,8 @@
-"""Searches for the violation of a repro whose seed no longer produces the stored run."""
+"""Finds a saved violation again after its repro file has stopped reproducing it.
+
+A change to the simulator or a protocol can make the stored seed produce a different run. The search then tries the
+stored setup with other seeds.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ SEARCH_STEPS_MAX: Final = 200_000  # per run
 
 
 class SearchResult(msgspec.Struct, frozen=True):
-    """`found` is the first of `runs` runs that violated the same property, if any did."""
+    """The number of runs tried, and the first one that violated the same invariant, or None if none did."""
 
     runs: int
     found: Outcome | None

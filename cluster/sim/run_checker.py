@@ -1,12 +1,14 @@
 """Checks a simulated run as it executes: feeds the monitors and the linearizability checker, and keeps the counters.
 
-The monitors are those of a live lab, but get more data here: besides the periodic samples, they see a node's state
-after every role change and vote. The gossip monitors are in `World.gossip_checker`, which takes its own samples.
+A *monitor* checks one invariant. The monitors are those of a live lab, but get more data here: besides the periodic
+samples, they see a node's state after every role change and vote. The gossip monitors are in `World.gossip_checker`,
+which takes its own samples. A *listener* (`RunListener`) is an optional callback that observes the run.
 
 Invariants:
 - The first violation ends the run, because later behaviour proves nothing more.
 - A listener receives the monitors' events and the rest of a lab's telemetry. Attaching one does not change the run.
-- Memory is bounded: a retired hot key gets a final check, and its history is then dropped.
+- Memory is bounded: a shared key that clients no longer use (see `hot_keys`) gets a final check, and its history is
+  then dropped.
 """
 
 from __future__ import annotations

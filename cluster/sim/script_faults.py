@@ -1,4 +1,7 @@
-"""Executes the script commands that take effect immediately, with the same preconditions as a live lab."""
+"""Executes the commands of a simulated script that take effect immediately, such as faults, `heal` and `undo`.
+
+They have the same preconditions as in a live lab. `script_run` handles the commands that wait for a result.
+"""
 
 from __future__ import annotations
 

@@ -1,11 +1,12 @@
-"""The script rules of revision 1, used only to replay repros that were saved with them.
+"""Backward compatibility: runs a script with its old semantics, for repros whose `Setup.script_revision` is 1.
 
-A repro must reach the same step with the same trace hash, so this keeps every rule that affects the run, including the
-wrong ones:
+A repro must reach the same step with the same trace hash, so this keeps every old rule that affects the run, even the
+wrong ones. The differences from `script_run` are:
 - Commands have no preconditions and no retries.
-- A repetition is not a lease, and a script's `put` does not count as a write.
-- A window that ends undecided meets a `for` and misses a `within`.
-- A repeated expectation sees events only if the script also has one that does not repeat.
+- An `every` line is not registered as a fault, so it cannot be healed.
+- A script's own `put` does not count for `expect writes`.
+- If an expectation is still undecided at its deadline, `expect … for` is met and `expect … within` is missed.
+- An `expect` inside an `every` receives events only if the script also has an `expect` outside one.
 """
 
 from __future__ import annotations
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
 
 class _Revision1Check(ExpectationCheck):
+    """Evaluates one `expect` line with the rules of revision 1."""
+
     def evaluate(self, view: ClusterView, now_us: Micros) -> CommandResult | None:
         """Measure a gap in the writes by the newest event, and only while the gap lasts."""
         expect = self.expect
@@ -42,6 +45,8 @@ class _Revision1Check(ExpectationCheck):
 
 
 class Revision1ScriptRun(ScriptRun):
+    """A running script that follows the rules of revision 1."""
+
     def __init__(self, world: World, script: Sequence[str]) -> None:
         super().__init__(world, script)
         expected = [line.command.condition for line in self._lines if isinstance(line.command, model.Expect)]
@@ -67,7 +72,7 @@ class Revision1ScriptRun(ScriptRun):
             self._record(execution, CommandResult(CommandOutcome.DONE, command.canonical()))
 
     def _record_script_write(self) -> None:
-        """Ignore the write."""
+        """Do nothing: in revision 1, a script's own `put` does not count as a write."""
 
 
 def _duration_us(command: model.Command) -> Micros:

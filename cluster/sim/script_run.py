@@ -1,5 +1,8 @@
 """Runs a user's script in one simulated seed, with the evaluator of `cluster.telemetry.script`.
 
+A script is a list of timed commands. An *expectation* is an `expect` line: a condition that must hold within, or for,
+a period called its window. A *repetition* is an `every` line.
+
 Invariants:
 - As in a live lab, time counts from the first leader, and roles are resolved when a line runs.
 - The first missed expectation is the violation of the run.
@@ -244,7 +247,7 @@ class ScriptRun:
     def _client_name_for(self, execution: Execution, roster: Roster) -> str | None:
         """Return the client name under which the command runs, or None if its repetition was healed.
 
-        As in a live lab, a repetition is a lease with a fault number, granted just before its first execution.
+        As in a live lab, a repetition is registered as a fault (a lease) just before its first execution.
         """
         line = self._lines[execution.index]
         if not isinstance(line.command, model.Every):

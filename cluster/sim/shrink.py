@@ -1,7 +1,7 @@
 """Minimizes a failing run: first the number of faults, then the number of steps.
 
 Invariants:
-- The result fails the same monitor. A different violation found during the search is another bug, and is ignored.
+- The result violates the same invariant. A different violation found during the search is another bug, and is ignored.
 - The number of runs and the steps of each run are bounded.
 - Every candidate is an ordinary `Setup`, so the result can be replayed from its repro file alone.
 """
@@ -32,7 +32,7 @@ class _Search:
         return self._runs_left <= 0
 
     def keep_if_smaller(self, setup: Setup) -> bool:
-        """Run a candidate, and keep it if it fails the same monitor and is no larger. Return whether it was kept."""
+        """Run a candidate, and keep it if it violates the same invariant and is no larger. Return whether it was."""
         if self.over:
             return False
         self._runs_left -= 1

@@ -1,4 +1,7 @@
-"""Changes the policy of a running simulation: `tune`, its `undo`, and changes that the simulator makes itself.
+"""Changes the protocol settings (`cluster.core.policy.Policy`) of the nodes while a simulation runs.
+
+A *tuning* is one `tune` command from a user. The *base* policy is the settings without any tuning. The simulator
+changes the base in two cases: to stop the gossip key workload, and to fix the injected bugs for `blame`.
 
 Invariants:
 - `World.policy` is always the base policy with the remaining tunings applied, so a restarted node keeps them.
@@ -25,11 +28,11 @@ if TYPE_CHECKING:
 class _AppliedTuning(NamedTuple):
     changes: tuple[TuningChange, ...]
     by: str
-    newest_fault: int  # the highest id among the faults that were active, which orders it among faults for `undo`
+    newest_fault: int  # the id of the newest active fault at the time, or 0; a fault with a higher id is more recent
 
 
 class Tuner:
-    """Owns the changes to one world's policy."""
+    """Applies and reverts changes to the protocol settings of one simulated cluster."""
 
     def __init__(self, world: World) -> None:
         self._world = world
@@ -51,7 +54,10 @@ class Tuner:
         return changed or ", ".join(f"{field} is already {value}" for field, value in command.changes)
 
     def undo(self, client_name: str) -> str | None:
-        """Revert the client's newest tuning and describe the result. Return None if it has none, or a newer fault."""
+        """Revert the client's newest tuning and describe the result.
+
+        Return None if the client has no tuning, or has an active fault that it injected more recently.
+        """
         own = [index for index, tuning in enumerate(self._tunings) if tuning.by == client_name]
         fault = self._world.leases.newest_of(client_name)
         if not own or (fault is not None and fault.id > self._tunings[own[-1]].newest_fault):
@@ -66,7 +72,10 @@ class Tuner:
         self._retune_nodes(self._tuned_base())
 
     def fix_bugs(self) -> None:
-        """Fix the injected bugs in all current and future processes, without adding an input to any node."""
+        """Fix the injected bugs in all current and future processes.
+
+        Running nodes are changed directly, because a `Retune` input would alter the run that `blame` is bisecting.
+        """
         world = self._world
         for name in world.setup.mistakes:
             self._base = with_setting(self._base, name, "on" if bug_settings()[name] == "off" else "off")

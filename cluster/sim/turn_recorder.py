@@ -1,5 +1,8 @@
 """Builds the debugger's trace of a simulated run: node inputs and their effects, lost messages and faults.
 
+A *turn* is one node's handling of one input. A *step* is one event of the simulation, and can contain several turns.
+A trace *record* is a turn, a lost message, or an event outside the nodes such as a fault.
+
 Invariants:
 - Recording does not change the run.
 - A run without a recorder pays only for checks against None, per input and per message.

@@ -1,8 +1,9 @@
-"""The state of one simulation: the event queue and virtual clock, hosts, links, clients and active faults.
+"""`World`: one simulated cluster, with its event queue and virtual clock, hosts, links, clients and active faults.
 
 Invariants:
 - Events run one at a time, ordered by time and then by the order in which they were scheduled.
-- Faults are leases, as in a live lab. The state of each host and link is computed from all active leases.
+- As in a live lab, each fault is a *lease*: it has an owner and an expiry time. The state of each host and link is
+  computed from all active leases.
 """
 
 from __future__ import annotations
@@ -323,7 +324,7 @@ class World:
             raise UsageError(f"{display_command(command.verb)} is not a fault")
 
     def start_fault(self, fault: model.Fault, roster: Roster, client_name: str) -> Lease:
-        """Start a resolved fault. Raises `UsageError` if it would change nothing."""
+        """Start a fault whose targets have been resolved to nodes. Raise `UsageError` if it would change nothing."""
         self.trace.add((self.now, fault.verb))
         lease = self.leases.grant(fault, roster, "", client_name, self.now)
         self._count_fault(fault)
@@ -342,7 +343,7 @@ class World:
             self.checker.emit(self.record_event(_fault_began_event(lease, self.now)))
 
     def start_repetition(self, every: model.Every, roster: Roster, client_name: str) -> Lease:
-        """Grant the lease of an `every`. The script runs its command and ends it when it is due."""
+        """Register an `every` command as a lease, so that it can be healed. The script runs it and ends the lease."""
         lease = self.leases.grant(every, roster, "", client_name, self.now)
         self.checker.emit(self.record_event(_fault_began_event(lease)))
         return lease

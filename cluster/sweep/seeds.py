@@ -1,5 +1,8 @@
 """Runs a range of simulator seeds in parallel, aggregates the results in seed order and shrinks the failures.
 
+A *chunk* is a few consecutive seeds that one worker runs. An *engine* decides where chunks run: in this process, in a
+process pool or on Dask. *Shrinking* minimizes a failing run (see `cluster.sim.shrink`).
+
 Invariants:
 - The totals and the trace hash depend only on the seeds, not on the number of workers or their timing.
 - Memory is bounded: only a window of chunks is pending, and passing runs are only counted.

@@ -1,7 +1,7 @@
 """`faultline bench KIND`: run a benchmark and print its results with a description of the machine.
 
-Benchmarks are the modules of `tui.tools.bench.suites`, discovered and imported on demand. A missed target is not an
-error: the exit code shows only whether the benchmark could run.
+Benchmarks are the modules of `tui.tools.bench.suites`, discovered and imported on demand. A missed performance target
+is not an error: the exit code shows only whether the benchmark could run.
 """
 
 from __future__ import annotations

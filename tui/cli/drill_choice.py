@@ -22,8 +22,11 @@ def choose_incident(
 ) -> IncidentSpec:
     """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
 
-    `seed` is the `--seed` option, and `effective_seed` is random if `seed` is None. `any_incident` is `--random`, which
-    ignores the practice history.
+    Args:
+        seed: The `--seed` option, or None. If it is given, the practice history is ignored.
+        effective_seed: The seed to use: `seed`, or a random one if that is None.
+        any_incident: The `--random` option, which also ignores the practice history.
+        lab: The `--lab` option, which selects a fault in a lab cluster instead of a catalog incident.
     """
     from scenarios.catalog import load_specs
     from scenarios.drill.factory import load_drill_spec

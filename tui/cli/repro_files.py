@@ -1,4 +1,8 @@
-"""Reads and saves repro files, and opens the run of one, for `sim`, `debug` and `replay`."""
+"""Loads repro files for `sim`, `debug` and `replay`, and explains why one no longer replays identically.
+
+A repro holds the setup of a simulated run and a recording of its end (see `cluster.sim.repro`). If running the setup
+again gives a different run (a *divergence*), the stored recording can be shown instead.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Runs an incident for the commands that need several runs in a row: `pair`, `matrix` and `meta`.
 
-A run that cannot start does not discard the earlier verdicts. `run_autoscaled` also adjusts the time scale to the
+A run that cannot start does not discard the earlier verdicts.
+
+The *scale* (`--scale`) is the factor that multiplies all of an incident's durations. `run_autoscaled` adjusts it to the
 machine's load before each run, so that an overloaded machine is not mistaken for the effect of a setting.
 """
 
@@ -22,7 +24,7 @@ if TYPE_CHECKING:
 
 
 def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
-    """Run an incident. An environment failure raises if this is the `first` run, and is an ERROR outcome otherwise."""
+    """Run an incident. If the environment fails, raise on the `first` run and return an ERROR outcome on later ones."""
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run
     from scenarios.spec.model import resolve_settings

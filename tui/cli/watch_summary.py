@@ -2,7 +2,8 @@
 
 Invariants:
 - Only runs started in this session count; earlier verdicts on disk are ignored.
-- Runs of both variants form a pair, which succeeds only if they differ in nothing but the variant.
+- If both the broken and the fixed variant have a verdict, they are reported as a pair, as by `faultline pair`. Two
+  runs that differ in more than the variant cannot be compared, and give a nonzero exit code.
 """
 
 from __future__ import annotations

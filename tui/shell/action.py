@@ -34,7 +34,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         command: The template of the command that the action sends, or "". `{T}` is the target. The command's verb
             supplies the default help text and the danger level.
         description: The help text, or "" to use that of the command.
-        danger_override: The danger level of an action that can lead to one of several commands.
+        danger_override: The danger level (see `Verb.danger`) of an action that can lead to one of several commands.
         role: Who may use it: "all", "operator" (a client that may send commands), "observer", "replay" (the viewer
             of a recording), or "runner" (the user who started a local incident run).
         keywords: Further words that find the action in the help.

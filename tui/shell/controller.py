@@ -142,7 +142,7 @@ class Controller:
         """Start timers. Called once, as soon as both the controller and the screen exist."""
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Return `ui` with selections that exist. Called after every change; return `ui` itself if it is valid."""
+        """Correct selections in `ui` that no longer exist. Called after every change; return `ui` if it is valid."""
         return ui
 
     def before_key(self) -> None:

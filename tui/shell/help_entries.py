@@ -64,7 +64,7 @@ def _entry_for_verb(verb: Verb, ui: UiState) -> HelpEntry:
 
 
 def _rank(entry: HelpEntry, query: str, words: list[str]) -> int | None:
-    """Return the rank of a match, or None for no match. A key ranks lowest (best), then a label, then other text."""
+    """Return the rank of a match (lower is better), or None. A matching key is best, then a label, then other text."""
     if query in entry.keys.split():
         return 0
     searched = ""

@@ -1,4 +1,4 @@
-"""Key dispatch: an open prompt first, then the action that the key is bound to.
+"""Dispatches key presses: to the open prompt if there is one, otherwise to the action that the key is bound to.
 
 `Keyboard.do` is the only entry point for actions, whether they come from a key, a click, the palette or the help.
 """
@@ -28,7 +28,7 @@ class Keyboard:
         context.create_initial_controllers()
 
     def press(self, key: str, character: str = "") -> bool:
-        """Handle a key, and return whether it had a meaning."""
+        """Handle a key, and return whether it was consumed."""
         for controller in self._context.running:
             controller.before_key()
         if (prompt := self._store.ui.prompt) is not None:

@@ -1,4 +1,7 @@
-"""`ModeSet`: the modes of one dashboard, with lookups of keys, screens and panes across all of them."""
+"""`ModeSet`: the modes of one dashboard, with lookups of keys, screens and panes across all of them.
+
+A *mode* is one feature of the dashboard, such as the lab or the debugger (see `tui.shell.mode`).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Limits how often a pane's content changes.
+"""Limits how often a pane's content changes, by painting it from a slightly older view (a snapshot of its data).
 
 By default, only the node-by-node matrices of large clusters are throttled. With the setting `motion = "reduced"`, all
 panes are.

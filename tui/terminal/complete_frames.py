@@ -1,6 +1,7 @@
-"""Delays a frame until every visible pane has rows for its current size, so that no partial frame is shown.
+"""Prevents flicker: delays a frame until every visible pane has rows for its current size.
 
-Invariant: delayed regions are painted with the next frame, and after `DELAY_S_MAX` even an incomplete frame is written.
+Invariant: nothing is delayed indefinitely. Delayed regions are painted with the next frame, and after `DELAY_S_MAX`
+even an incomplete frame is written.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Wraps the narration, the sentences below the panes that describe what is happening, into the rows that it has."""
+"""Lays out the narration: the sentences below the panes that describe what is happening."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ ROWS_MAX_PRESENTING = 4
 
 
 def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
-    """Wrap `text` into two rows, or four bold rows in presentation mode. Drop the last statements if needed."""
+    """Wrap `text` into two rows, or four bold rows in presentation mode. Drop the last sentences if needed."""
     lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
     return wrap_to_rows(
         _statements_that_fit(text, width, lines_max),
@@ -24,7 +24,7 @@ def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int
 
 
 def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
-    """Return the leading statements that fit, or all of `text` if not even the first does."""
+    """Return the leading sentences (ended by `.` or `;`) that fit, or all of `text` if not even the first does."""
     statements = re.split(r"(?<=[.;]) ", text)
     for kept in range(len(statements), 0, -1):
         prefix = " ".join(statements[:kept])

@@ -1,5 +1,7 @@
 """The replay bar: the timeline of a recording, and a summary of the current chapter.
 
+A *chapter* begins at a fault or another key event of the recording.
+
 Invariants:
 - A period without a leader always gets at least one cell.
 - A chapter summary shows as many complete statements as fit.

@@ -34,7 +34,7 @@ class PhiReading(_PairClaim, frozen=True):
     """The detector's assessment at the observer's last gossip message or timer up to this step.
 
     Attributes:
-        detector: The deciding algorithm at that time.
+        detector: The detector algorithm in effect at that time.
         phi: None before the first heartbeat.
         silence_us: The silence that counts against the subject.
         limit_us: The silence at which φ reaches `threshold`.

@@ -1,4 +1,8 @@
-"""Reconstructs a node's failure detector at a step from the updates in its turns (one per handled input)."""
+"""Reconstructs the state of a node's failure detector at any step of a trace, for `why` and `show`.
+
+The state comes from the detector updates recorded in the node's turns (one turn per handled input). A *subject* is a
+node that the detector monitors.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +42,7 @@ def detector_at(trace: RunTrace, node: NodeId, step: int) -> DetectorView | None
 
 
 def is_convicted(snapshot: SubjectSnapshot) -> bool:
-    """Check whether the deciding algorithm suspects the subject."""
+    """Check whether the detector algorithm in effect (a φ detector or the fixed timeout) suspects the subject."""
     return snapshot.convicted[DETECTORS.index(snapshot.decider)]
 
 

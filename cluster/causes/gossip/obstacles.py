@@ -32,9 +32,11 @@ def find_obstacles(
 ) -> list[Claim]:
     """List what hindered the gossip of `nodes` between two steps.
 
-    Only messages between an informed node and an uninformed one of `receivers` (by default, `nodes`) count. They count
-    in either direction, because an exchange needs both. The faults are those that caused these losses, and those that
-    targeted one of `nodes`.
+    A node is *informed* once it has the heartbeat, key or rumor in question. The result lists:
+    - Gossip lost between an informed node and an uninformed one of `receivers` (by default, `nodes`). Both directions
+      count, because an exchange needs both.
+    - The oldest gossip from an informed node that is still on its way to the first of `nodes`.
+    - The faults that caused those losses or targeted one of `nodes`.
     """
     period = trace.losses[bisect_left(trace.losses, since, key=_step) : bisect_right(trace.losses, until, key=_step)]
     messages = [message for lost in period if (message := trace.message(lost.number)) is not None]

@@ -1,6 +1,7 @@
-"""Explains a violation of a gossip invariant from the history of one node's state, as held by it and by an observer.
+"""Answers `why violation` for the gossip invariants, such as a deleted key that survives on another node.
 
-A turn is one node's handling of one input. The subject is the node that the state is about.
+Each node (the *subject*) publishes its own state, and every other node (an *observer*) holds a copy. The answer
+compares the history of the original with that of the copy. A turn is one node's handling of one input.
 """
 
 from __future__ import annotations

@@ -1,5 +1,8 @@
 """Merges the trace reports of live nodes into one trace, with numbered steps and messages as in the simulator.
 
+Each node reports its own turns (one per handled input), without step numbers or message ids. The merger orders them,
+matches each received message to its sending, and adds the supervisor's events, such as faults.
+
 Invariants:
 - Steps are ordered by the machine's clock, which all nodes share, so a message is received after it is sent.
 - A message is identified by its sender, receiver and content. Identical messages are matched in the order of sending:

@@ -1,6 +1,9 @@
 """Explains why a log entry is or is not committed at a node: which voters synced it, and which messages failed.
 
-The first claim answers the question. Entries that were removed from the same index earlier are explained after it.
+The answer is a list of claims (checkable statements). The first one says whether the entry is committed. Entries that
+were removed from the same index earlier are explained after it.
+
+A turn is one node's handling of one input, and a gap is a period that is missing from a node's trace.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 An index can hold several entries over time, so an entry is identified by index and term. Term 0 means that the trace
 does not show the term, for example because the entry was appended before tracing began.
+
+A turn is one node's handling of one input. An entry is *synced* once it is durable on the node's disk.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reconstructs the newest entries of a node's log from the traced messages that carried them.
+"""Builds the output of `show NODE log` for a recorded run, from the traced messages that carried the entries.
 
 Index and term identify an entry in every log (Raft §5.3), so any message that carried it reveals its content. An entry
 that no traced message carried is shown as unknown.
@@ -45,7 +45,7 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
 
 
 def format_entry_line(index: int, term: int, commit: int, durable: int, description: str) -> str:
-    """Format one log entry with its description `description`. Term 0 means unknown."""
+    """Format one log entry as a line. `description` is its content, and term 0 means unknown."""
     if index <= commit:
         state = "committed"
     elif index <= durable:

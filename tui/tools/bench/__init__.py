@@ -1,7 +1,7 @@
 """The benchmarks of `faultline bench`.
 
 Each benchmark is a module in `suites` and needs no registration. It provides a docstring (its help text),
-`PARAMETERS`, and `measure(tell, **parameters) -> Report`.
+`PARAMETERS` (its click options), and `measure(tell, **parameters) -> Report`, where `tell` prints a progress line.
 
 Invariants:
 - Benchmarks measure the unmodified product, which has no benchmark-only hooks.

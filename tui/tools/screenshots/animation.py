@@ -1,9 +1,10 @@
 """Records a scripted session of a real lab in a pseudo-terminal, and renders it as an animated GIF.
 
 Invariants:
-- The recording is the program's exact terminal output. Rendering neither adds nor omits visible content.
+- The recording is the program's exact terminal output. Rendering keeps text, colours and bold, but not underline or
+  italics.
 - Frames are sampled between bursts of output, so that none shows a partly drawn screen.
-- Key times are relative to the first leader on screen, however long startup takes.
+- Keystroke times are relative to the first leader on screen, however long startup takes.
 - The program is stopped with its quit key. If it does not exit, it is killed and no GIF is written.
 """
 

@@ -1,6 +1,7 @@
 """The list of screenshots, and the cluster runs from which they are taken.
 
-Run scripts use the normal command grammar. They select voters by role, because the leader differs between runs.
+Run scripts use the normal command grammar. They select voters by role, because the leader differs between runs, and
+non-voters by name.
 """
 
 from __future__ import annotations
@@ -95,7 +96,7 @@ SHOTS = (
 
 
 class IncidentShot(NamedTuple):
-    """Both variants of an incident, run with the same seed and captured once they have verdicts."""
+    """Both variants of the incident named `slug`, run with the same seed and captured once they have verdicts."""
 
     name: str
     slug: str
@@ -109,7 +110,10 @@ INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 
 
 class DrillShot(NamedTuple):
-    """A real on-call drill, captured when the batch that fired the first alert has ended."""
+    """A real on-call drill, captured when the batch that fired the first alert has ended.
+
+    `slug` is the incident's name, and `level` the difficulty, from 1 to 3.
+    """
 
     name: str
     slug: str

@@ -10,7 +10,10 @@ from tui.tools.bench.baselines.interface import WARM_S, LoadCounter, LoadResult,
 
 
 async def measure_load(slots: LoadCounter, pids: Sequence[int], for_s: float) -> LoadResult:
-    """Let a running load warm up, measure it for `for_s` seconds, and then stop it from sending."""
+    """Let a running load warm up, measure it for `for_s` seconds, and then stop it from sending.
+
+    `slots` is the counter that the load updates. `pids` are the server processes, whose CPU time is measured.
+    """
     await asyncio.sleep(WARM_S)
     servers_before = cpu_s(pids)
     load_before = time.process_time()

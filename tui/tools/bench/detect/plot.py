@@ -15,7 +15,10 @@ _OVERLAP: Final = "+"
 
 
 def plot_tradeoff(results: Sequence[SettingResult]) -> list[str]:
-    """Return the lines of the plot. Each row covers a factor of ten, and the last row has the settings with none."""
+    """Return the lines of the plot.
+
+    Each row covers a factor of ten in the false positive rate. The last row has the settings without false positives.
+    """
     times_ms = [max(1.0, result.detection_p50_ms) for result in results]
     fastest_ms = min(times_ms)
     span = max(2.0, max(times_ms) / fastest_ms)

@@ -1,5 +1,9 @@
 """Evaluates many failure detector settings on one recording of heartbeat arrivals.
 
+A *silence* is the period between two heartbeats of a peer, as one observer sees it. The detector *convicts* (suspects)
+the peer if the silence exceeds a limit. The *arrival window* holds the recent heartbeat intervals, and a *policy* is
+one combination of detector settings.
+
 A detector's verdict depends only on the length of a silence and on the statistics of the arrival window, and the window
 does not depend on the detector or its threshold. Each silence is therefore recorded once, with those statistics.
 """
@@ -33,7 +37,10 @@ class SilenceRecorder:
         self._resumed_us: Micros | None = None
 
     def record_heartbeat(self, peer: NodeId, now_us: Micros) -> Silence | None:
-        """Record a heartbeat, and return the part of the silence before it in which the observer could convict."""
+        """Record a heartbeat, and return the silence that it ends, or None for the peer's first heartbeat.
+
+        The silence excludes the time just after the observer's own pause, during which convictions are suspended.
+        """
         silence = None
         if peer in self._windows:
             resumed_us = self._resumed_us

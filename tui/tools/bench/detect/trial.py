@@ -1,4 +1,6 @@
-"""Simulates a gossip cluster under one condition, and records the silences that its failure detectors would see.
+"""Simulates a gossip cluster for `bench detect`, and records the silences (gaps between heartbeats) that nodes see.
+
+Each trial runs under one *condition*: the message loss, jitter or pauses that can make a healthy node look dead.
 
 A trial has three phases: a warm-up on a healthy network, a period under the condition in which no node crashes, and
 a series of crashes. Loss and jitter continue during the crashes; pauses do not.
