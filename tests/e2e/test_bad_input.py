@@ -78,7 +78,7 @@ def cli(request: pytest.FixtureRequest, runtime: Path, capsys: pytest.CaptureFix
         (["sim", "--faults", "crsh"], "unknown fault kind 'crsh' (did you mean 'crash'?)"),
         (["live", "--for", "10s"], "--for and --json require --headless"),
         (["live", "--headless", "--for", "-1s"], "expected a duration such as 10s or 500ms, got '-1s'"),
-        (["live", "--headless", "--voters", "9", "-n", "3"], "voters for 3 nodes: 9"),
+        (["live", "--headless", "--voters", "9", "-n", "3"], "voter count 9"),
         (["live", "--rate", "nan", "--headless"], "--rate"),
         (["live", "--seed", str(2**64)], f"{2**64} is not in the range"),
         (["live", "here"], "unexpected extra argument (here)"),

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands import parse_script
+from cluster.commands import model, parse_script
 from scenarios.drill import effects
 from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, SECOND, copied, unpacked
@@ -168,4 +168,4 @@ def test_settings_are_read_with_their_lines(tmp_path, monkeypatch, capsys):
 
 def test_script_has_its_commands():
     script = parse_script((FIRST / "drill.txt").read_text())
-    assert [type(command).__name__ for _, command in script] == ["Pause", "Put", "Cut", "Rumour", "Spoil"]
+    assert [type(command) for _, command in script] == [model.Pause, model.Put, model.Cut, model.Rumour, model.Spoil]

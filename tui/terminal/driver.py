@@ -71,7 +71,8 @@ class TerminalOutputDriver(LinuxDriver):
     ) -> None:
         super().__init__(app, **settings)
         loop = asyncio.get_running_loop()
-        self._report_background = lambda light: loop.call_soon_threadsafe(app.ground, light)  # type: ignore[attr-defined]
+        set_background = app.set_terminal_background  # type: ignore[attr-defined]
+        self._report_background = lambda is_light: loop.call_soon_threadsafe(set_background, is_light)
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
         self._file = TerminalOutput(sys.__stdout__, lambda: loop.call_soon_threadsafe(app.exit))  # type: ignore[assignment]
         self._title = app.create_terminal_title(self.write) if _supports_osc() else None  # type: ignore[attr-defined]

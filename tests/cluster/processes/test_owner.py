@@ -32,7 +32,7 @@ async def main(children, log):
     )
     for payload in (b"disk full", b""):
         children.spawn("a", "__main__:fail", payload, log)
-        print(children.describe_exit(await exits.get(), log, "a: ").how)
+        print(children.describe_exit(await exits.get(), log, "a: ").description)
     children.spawn("b", "__main__:hang", b"", log)
     children.signal("b", signal.SIGSTOP)
     result = await children.shut_down(grace_s=0.05, zygote_s=10)

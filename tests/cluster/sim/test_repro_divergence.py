@@ -172,4 +172,4 @@ def test_recording_ends_in_the_state_of_the_simulation(limits):
         ]
     assert [event.kind for event in events if isinstance(event, FaultBegan)] == ["isolate"]
     assert {node.process for node in fold_all(EMPTY, events).nodes.values()} == {"up"}
-    assert recorded.violation.light == MONITOR
+    assert recorded.violation.check_name == MONITOR

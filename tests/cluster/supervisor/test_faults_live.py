@@ -238,7 +238,7 @@ async def test_observer_receives_events_but_cannot_run_commands(labs: Labs) -> N
     from cluster.net.wire import CONTROL
     from cluster.telemetry.control import SubmitCommand
 
-    observer.session._line.send(CONTROL, SubmitCommand(1, "heal"))  # bypasses the client-side check
+    observer.session._connection.send(CONTROL, SubmitCommand(1, "heal"))  # bypasses the client-side check
     await lab.until(lambda view: view.last_answer == "observers cannot run commands")
     assert lab.view.faults
 

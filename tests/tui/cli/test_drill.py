@@ -22,7 +22,7 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.setattr(time_scale, "measure_wakeup_latency_ms", lambda: late_ms)
-    monkeypatch.setattr(time_scale, "core_share", lambda: 1.0)
+    monkeypatch.setattr(time_scale, "measure_core_share", lambda: 1.0)
     monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
         "scenarios.drill.factory.create_session",

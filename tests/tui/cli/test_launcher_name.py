@@ -20,7 +20,7 @@ def test_the_start_script_is_named_as_it_was_called(
     called: str, installed: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(STARTED_AS, called)
-    monkeypatch.setattr(module.shutil, "links_text", lambda name: "/usr/bin/faultline" if installed else None)
+    monkeypatch.setattr(module.shutil, "which", lambda name: "/usr/bin/faultline" if installed else None)
     name = shlex.quote(called) if called and not installed else "faultline"
     assert with_launcher_name(MESSAGE) == (
         f"{name} attach 12 reattaches; `{name} drill` (see {name} --help). Use faultline within faultline.toml"

@@ -40,7 +40,7 @@ def test_run_length(text: str, us: int) -> None:
         (["--headless", "--for", "²"], "500ms, got '²'"),
         (["-n", "0"], "0 is not in the range"),
         (["-n", "101"], "101 is not in the range"),
-        (["-n", "3", "--voters", "5"], "voters for 3 nodes: 5"),
+        (["-n", "3", "--voters", "5"], "voter count 5"),
         (["--headless", "--for", "1,500"], "500ms, got '1,500' (write 1.5 or 1500)"),
         (["--rate", "1,000"], "'1,000' is ambiguous (write 1 or 1000)"),
         (["--profile", "lam"], "unknown profile 'lam' (did you mean 'lan'?)"),

@@ -58,7 +58,12 @@ async def test_toasts_and_dialogs_have_enough_contrast(theme: str) -> None:
         for key, expected in (("q", "q  Quit"), ("x", "y  Confirm"), ("T", theme)):
             await pilot.press(key)
             await painted(pilot)
-            over = {text: found for text, found in contrasts(app).items() if text not in below}
+            # The screen behind the dialog is dimmed, and the dialog can cover the start of one of its lines.
+            over = {
+                text: found
+                for text, found in contrasts(app).items()
+                if text == expected or not any(line.endswith(text) for line in below)
+            }
             assert expected in over
             assert {text: found for text, found in over.items() if found < 4.5} == {}
             await pilot.press("escape")

@@ -53,9 +53,9 @@ def test_the_knob_goes_from_end_to_end() -> None:
 
 def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
     led = (LeaderSpan(0, 1), LeaderSpan(30 * SECOND, 0), LeaderSpan(30 * SECOND + 1_000, 2))
-    assert line(at(0, leader_spans=led))[30:32] == "▒2"
+    assert line(at(0, led=led))[30:32] == "▒2"
     crowded = tuple(Chapter(place * SECOND // 10, place, ("a fault",)) for place in range(500))
-    assert "▒" in line(at(0, leader_spans=led, chapters=crowded))[30:33]
+    assert "▒" in line(at(0, led=led, chapters=crowded))[30:33]
 
 
 @pytest.mark.parametrize("width", [60, 80, 200])

@@ -66,7 +66,7 @@ def test_unknown_baseline_is_a_usage_error() -> None:
 
 
 async def test_missing_etcd_is_an_environment_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(etcd.shutil, "links_text", lambda name: None)
+    monkeypatch.setattr(etcd.shutil, "which", lambda name: None)
     with pytest.raises(EnvironmentFailed, match="etcd not found"):
         await etcd.Etcd().start(3)
 

@@ -76,6 +76,6 @@ def test_early_exit_fails_recording() -> None:
 
 
 def test_catalog_animation_types_valid_command_and_ends_after_last_key() -> None:
-    typed = ANIMATION.acts[0].keys.removeprefix(":")
+    typed = ANIMATION.keystrokes[0].keys.removeprefix(":")
     assert parse(typed)
-    assert max(act.at_s + len(act.keys) * act.every_s for act in ANIMATION.acts) < ANIMATION.seconds
+    assert max(act.at_s + len(act.keys) * act.every_s for act in ANIMATION.keystrokes) < ANIMATION.seconds
