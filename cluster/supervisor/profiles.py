@@ -23,11 +23,9 @@ from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, Micros, NodeId
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.telemetry.events import LabOpened
+from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interval_us
 
 DEFAULT_NODES = 5
-_MANY_NODES = 20
-STATE_INTERVAL_US: Micros = 100 * MS
-_STATE_INTERVAL_MANY_US: Micros = 500 * MS  # changes in between are reported by their own events
 _GOSSIP_INTERVAL_MANY_US: Micros = 250 * MS
 
 PROFILES: dict[str, Policy] = {
@@ -109,7 +107,7 @@ def with_quick_first_election(policy: Policy, position: int) -> Policy:
 
 def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
     """Slow down gossip above 20 nodes, and scale the failure detector's timings to match."""
-    if nodes <= _MANY_NODES or policy.gossip.interval_us >= _GOSSIP_INTERVAL_MANY_US:
+    if nodes <= SMALL_LAB_NODES_MAX or policy.gossip.interval_us >= _GOSSIP_INTERVAL_MANY_US:
         return policy
     factor = _GOSSIP_INTERVAL_MANY_US / policy.gossip.interval_us
     detect = policy.detect
@@ -129,7 +127,7 @@ def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
 
 
 def state_interval_us(spec: LabSpec) -> Micros:
-    return STATE_INTERVAL_US if spec.nodes <= _MANY_NODES else _STATE_INTERVAL_MANY_US
+    return report_interval_us(spec.nodes)
 
 
 def build_lab_opened(

@@ -11,6 +11,7 @@ from cluster.commands.roster import Pair
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.faults.plan import LinkFault
 from cluster.telemetry.events import FaultBegan, NodeState
+from cluster.telemetry.report_interval import report_interval_us
 from cluster.telemetry.view import ClusterView, NodeView
 
 SIDE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -34,7 +35,9 @@ def faulty_links(view: ClusterView) -> dict[Pair, LinkFault]:
 def has_quorum_contact(view: ClusterView, state: NodeState) -> bool:
     """Return whether a quorum responded to the leader within its election timeout (check-quorum)."""
     limit = 2 * view.lab.election_min_us if view.lab else 0
-    age = state.quorum_age_us + state_age_us(view, state)
+    # A large lab reports less often than the timeout, so only an overdue report counts against the leader.
+    overdue_us = max(0, state_age_us(view, state) - report_interval_us(len(view.nodes)))
+    age = state.quorum_age_us + overdue_us
     return view.nodes[state.node].process == "up" and 0 <= state.quorum_age_us and age <= limit
 
 

@@ -71,3 +71,11 @@ def test_states_put_the_process_before_the_role() -> None:
     view = sample.no_leader()
     assert states_of(view)["n2"] == "candidate"
     assert states_of(replace(view, nodes={})) == {}
+
+
+def test_leader_of_a_large_lab_keeps_its_quorum_between_two_reports() -> None:
+    view = sample.split_brain()
+    leader = replace(current_leader(view), quorum_age_us=10_000)
+    view = replace(view, nodes=view.nodes | {f"n{number}": view.nodes["n1"] for number in range(10, 50)})
+    assert has_quorum_contact(replace(view, now_us=leader.at_us + 490_000), leader)
+    assert not has_quorum_contact(replace(view, now_us=leader.at_us + 900_000), leader)

@@ -1,0 +1,13 @@
+"""How often the nodes of a lab report their state. The supervisor sets it, and screens allow for it."""
+
+from __future__ import annotations
+
+from cluster.core.types import MS, Micros
+
+# In a larger lab, each node does less periodic work.
+SMALL_LAB_NODES_MAX = 20
+
+
+def report_interval_us(nodes: int) -> Micros:
+    """Return the time between two `NodeState` events of a node. Changes in between have their own events."""
+    return 100 * MS if nodes <= SMALL_LAB_NODES_MAX else 500 * MS
