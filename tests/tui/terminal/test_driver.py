@@ -57,7 +57,9 @@ async def test_signal_handling_does_not_interrupt_a_write(
         answered.set()
 
     monkeypatch.setattr(TerminalOutputDriver, f"_{signum.name.lower()}_application", answer)
-    TerminalOutputDriver(SimpleNamespace(ground=None, exit=None, create_terminal_title=lambda write: None, store=None))
+    TerminalOutputDriver(
+        SimpleNamespace(set_terminal_background=None, exit=None, create_terminal_title=lambda write: None, store=None)
+    )
     writes = True
     os.kill(os.getpid(), signum)
     writes = False
