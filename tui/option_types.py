@@ -118,7 +118,7 @@ set_option = click.option(
     "tuning",
     multiple=True,
     type=TuningAssignment(),
-    help=f"Set a gossip or failure detector setting at startup (repeatable). Fields: {', '.join(TUNABLE_FIELDS)}.",
+    help=f"Override a gossip or failure detector setting at startup (repeatable). Fields: {', '.join(TUNABLE_FIELDS)}.",
 )
 
 

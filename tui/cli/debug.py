@@ -91,7 +91,9 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
     help="With --live: time limit of `to` and `continue`.  [default: 10s]",
 )
 @click.option("-n", "--nodes", default=5, show_default=True, help="Number of nodes; at most five are voters.")
-@click.option("--steps", default=STEPS_DEFAULT, show_default=True, help="Steps before all faults are healed.")
+@click.option(
+    "--steps", default=STEPS_DEFAULT, show_default=True, help="Number of simulation steps before all faults are healed."
+)
 @click.option(
     "--faults",
     metavar="LIST",

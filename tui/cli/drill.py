@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 JoinRole = Literal["trainee", "instructor", "observer"]
 _STDIN_DESCRIPTOR = 0
 
-_LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer root causes."
+_LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee and hides the "
     "incident's name from the trainee. `--join` without a role joins a waiting instructor, or resumes a drill that "
@@ -205,7 +205,7 @@ def _run_text_drill(
     checkpoint = options.checkpoint
     began_s = time.monotonic()
     title = "drill" if options.blind else spec.slug
-    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, workload batch limit {len(plan.batches)}")
+    print_progress(f"{title}: level {plan.level}, seed {plan.seed}, maximum request batches: {len(plan.batches)}")
     session = create_session(
         spec,
         plan,

@@ -61,7 +61,7 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     load_incident(slug)
     seed = seed_for(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
-    remote_hint = f"On another machine:\n  faultline drill --seed {seed}{options}"
+    remote_hint = f"To run the same drill on another machine:\n  faultline drill --seed {seed}{options}"
     local_hint = (
         "Waiting for a trainee. The incident's name will be hidden.\nIn another terminal:\n  faultline drill --join"
     )

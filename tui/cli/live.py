@@ -130,7 +130,9 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
 )
 @set_option
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
-@click.option("--messages", is_flag=True, help="Trace messages from the start, for the timeline and for --record.")
+@click.option(
+    "--messages", is_flag=True, help="Enable message tracing at startup, for the message timeline and --record."
+)
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
 @click.option(
     "--data",

@@ -97,7 +97,7 @@ def command(
         return exit_code("ERROR")
     options = RunOptions(variant, settings, seed, scale, urls, without)
     for unused in options.backends.keys() - needed_backends(incident.spec.backends, resolved_settings).keys():
-        print_progress(f"{slug}: ignoring --backend {unused}: these settings do not use that backend")
+        print_progress(f"{slug}: ignoring --backend {unused}: the selected settings do not use this backend")
     if watch:
         from tui.cli.watch import watch_run
 

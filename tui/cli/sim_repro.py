@@ -125,7 +125,7 @@ def _report_lines(repro: Repro, path: str, outcome: Outcome | None, search: _Sea
     elif replayed.monitor or repro.edited or not repro.monitor:
         yield from _finding_lines("this run", replayed)
     else:
-        yield "this run: took a different path and did not reach the violation"
+        yield "this run: diverged from the stored run and did not reach the violation"
     if search is not None:
         yield from _search_lines(search)
     if has_usable_recording(repro):

@@ -63,7 +63,7 @@ def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
 @render.register
 def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
     source = source_text(claim.sender, claim.message)
-    return f"{claim.node} counts a heartbeat of {claim.subject} {source}, although its counter did not increase"
+    return f"{claim.node} counts {claim.subject}'s heartbeat {source}, although the heartbeat number did not increase"
 
 
 @render.register
@@ -72,9 +72,9 @@ def _suspected_by(claim: claims.SuspectedBy) -> str:
     if claim.unknown and not claim.observers:
         parts[0] += " whose state is traced"
     if claim.earlier:
-        parts.append(f"it was suspected earlier by {nodes_text(claim.earlier)}")
+        parts.append(f"previously suspected by {nodes_text(claim.earlier)}")
     if claim.unknown:
-        parts.append(f"unknown for {nodes_text(claim.unknown)}")
+        parts.append(f"the detector state of {nodes_text(claim.unknown)} is unknown")
     return "; ".join(parts)
 
 

@@ -64,7 +64,7 @@ def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
     subject = f"{claim.subject} is {'running' if claim.process == 'up' else claim.process}"
     generation, heartbeat = claim.newest
     if claim.known == claim.newest:
-        return f"{subject} and its latest heartbeat is still number {heartbeat}"
+        return f"{subject} and has produced no heartbeat since heartbeat {heartbeat}"
     newest = f"heartbeat {heartbeat}"
     known = "none" if claim.known is None else f"only up to heartbeat {claim.known[1]}"
     if claim.known is not None and claim.known[0] != generation:

@@ -98,7 +98,7 @@ class RaftExplainer(Explainer):
 
     def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
         if part != "log":
-            raise UsageError(f"'{part}' is available only in a simulated run; 'show n1 log' works here")
+            raise UsageError(f"'{part}' is available only in a simulated run; use 'show NODE log' instead")
         return Listing(describe_recorded_log(trace, node, step))
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
