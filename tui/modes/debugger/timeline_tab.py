@@ -42,9 +42,9 @@ TRACING_STARTED = (
 NEW_TRACE_US: Micros = 5 * SECOND
 TRACE_IS_NEW = (
     "Tracing has just started, so earlier suspicions and other events cannot be explained. "
-    "Later ones can: ask again after the next one."
+    "Try again after the event recurs."
 )
-BEFORE_TRACE = "Events from before tracing began cannot be explained. Ask again after the next one."
+BEFORE_TRACE = "Events from before tracing began cannot be explained. Try again after a new event."
 TOO_OLD = "Earlier events are too old to explain: the timeline keeps only its newest steps, to limit memory use."
 
 

@@ -23,7 +23,7 @@ LEGENDS: dict[str, Legend] = {
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert resolved"),
             Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
-            Symbol("·", "dim", "the counted event did not occur in this batch"),
+            Symbol("·", "dim", "no events of this type in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),
         ],
     },

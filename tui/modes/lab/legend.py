@@ -33,7 +33,7 @@ _FAULT_MEANINGS = {
 }
 _LAG_MEANINGS = {
     lag.OLD_KEYS: "observer has outdated keys",
-    lag.OLD_GENERATION: "observer has pre-restart state",
+    lag.OLD_GENERATION: "observer has not seen a restart",
     lag.NEVER: "unknown to this observer",
     lag.NO_DATA: "no report from this observer",
     lag.SELF: "the node itself",
@@ -105,9 +105,9 @@ LEGENDS: dict[str, Legend] = {
     },
     "detector": {
         "Phi chart": [
-            Symbol("┏━┓", "detector.akka", "φ of the deciding detector", "#"),
+            Symbol("┏━┓", "detector.akka", "φ of the active detector", "#"),
             Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, during a long silence", ".-'"),
-            Symbol("╍", "text", "φ threshold (the fixed timeout's curve reaches it at expiry)"),
+            Symbol("╍", "text", "φ threshold; for the fixed timeout, the point of expiry"),
             Symbol("•", "text", "heartbeat arrival", "*"),
             Symbol("~", "text", "mean interval between heartbeats"),
             Symbol("┄", "text", "the detector tolerates the silence"),

@@ -104,7 +104,7 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
         batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
     explanation = (
         "Press enter to resolve. The drill ends after two consecutive clean batches. "
-        "If the latest batch is not clean, the request is rejected and appears in the timeline."
+        "If the latest batch is not clean, the incident stays open and the attempt is logged."
     )
     diagnosis = wrap_to_rows(
         view.diagnosis or "none (press esc, then d to diagnose)",

@@ -35,7 +35,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     batch = view.shown_batch(ui.of(DrillState).batch)
     running = batch is not None and batch.state == BatchState.RUNNING
     head: list[Span] = [(" process", "axis")]
-    for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest log gap", GAP_CELL)):
+    for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest silence", GAP_CELL)):
         pad(head, cell)
         head.append((text, "axis"))
     blocks = [

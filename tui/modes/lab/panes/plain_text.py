@@ -158,7 +158,8 @@ def answer_phi_query(view: ClusterView, arguments: list[str]) -> list[str]:
     if unknown := [name for name in names if name not in view.nodes]:
         return [f"Error: unknown node {unknown[0][:30]!r}. Choose from {', '.join(view.nodes)}."]
     if len(names) > 2 or len(set(names)) < len(names):
-        return ["Error: expected one peer and a different observer, such as 'phi n3 by n1'."]
+        given = " ".join(arguments)[:30]
+        return [f"Error: expected one peer and a different observer, not {given!r}. Example: 'phi n3 by n1'."]
     peer, observer = (*names, "", "")[:2]
     return describe_phi_chart(view, observer, peer)
 

@@ -247,7 +247,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     holders_text = (
         f"only {join_names(holders)} {'has' if len(holders) == 1 else 'have'} it"
         if holders
-        else "no node has confirmed it yet"
+        else "no voter has acknowledged it"
     )
     lines.append((f"The entry must reach {quorum} of {len(voters_of(view))} voters; {holders_text}.", ""))
     if own_disk:

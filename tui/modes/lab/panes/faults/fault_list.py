@@ -121,7 +121,7 @@ def _past_fault_rows(view: ClusterView, ui: UiState, available: int, width: int)
         return []
     newest = list(reversed(view.past_faults))
     hidden = len(newest) - (available - 1)
-    note = f" · {hidden} older not shown" if hidden > 0 else ""
+    note = f" · oldest {hidden} not shown" if hidden > 0 else ""
     heading: Row = ((f"{count(len(newest), 'past fault')}{note}", "axis"),)
     return [heading, *(_past_row(view, ui, past, width) for past in newest[: available - 1])]
 

@@ -219,5 +219,5 @@ def _term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Gap]) -> li
         )
         spans.append((f" · {text}", style))
     elif highest_term(view) < leader_term.term:
-        spans.append((" · not yet reported by any node", "dim"))
+        spans.append((" · no node reports this term yet", "dim"))
     return spans
