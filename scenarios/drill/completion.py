@@ -14,7 +14,7 @@ from scenarios.spec.model import IncidentSpec
 USAGES = {
     "ack": "ack: acknowledge the page",
     "status": "status: show the latest request results and the page status",
-    "ps": "ps: list the processes and the longest gap in each log",
+    "ps": "ps: list processes and the max time between log lines",
     "log": "log PROCESS [TEXT]: show the log of a process",
     "find": "find TEXT: search all logs, for example for an order ID",
     "changes": "changes: list changes made by you or by a release",

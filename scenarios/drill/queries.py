@@ -16,7 +16,7 @@ LINES_MAX = 20
 HELP = f"""\
 Investigate (ps, log, find and pin use the last completed batch of requests):
   status                  show the latest request results and page status
-  ps                      list the processes and the longest gap in each log
+  ps                      list processes and the max time between log lines
   log PROCESS [TEXT]      show the log of a process
   find TEXT               search all logs, for example for an order ID
   changes                 list changes made by you or by a release
@@ -107,6 +107,6 @@ def _format_matches(batch: BatchObservation, pattern: str, process: str = "") ->
 
 def _format_processes(processes: tuple[ObservedProcess, ...]) -> Iterator[str]:
     for process in processes:
-        gap = "no log" if process.longest_gap_s is None else f"longest log gap {process.longest_gap_s:.1f} s"
+        gap = "no log" if process.longest_gap_s is None else f"longest silence {process.longest_gap_s:.1f} s"
         restarts = f", started {process.starts} times" if process.starts > 1 else ""
         yield f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {gap}{restarts}"

@@ -107,7 +107,7 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
         for name in _PLACEHOLDER.findall(caption.text):
             if name not in PLACEHOLDERS:
                 expected = " or ".join(f"{{{placeholder}}}" for placeholder in PLACEHOLDERS)
-                yield f"demo.say[{i}].says: expected {expected}, not {{{name}}}"
+                yield f"demo.say[{i}].says: unknown placeholder {{{name}}}; expected {expected}"
 
 
 def counter_comparison(trigger: str) -> str:
@@ -117,7 +117,7 @@ def counter_comparison(trigger: str) -> str:
 
 def _number_errors(number: HeadlineNumber, view: View) -> Iterator[str]:
     if bool(number.column) == bool(number.counter):
-        yield "demo.counter: expected exactly one of `column` and `counter`"
+        yield "demo.counter: set either the `column` key or the `counter` key, but not both"
         return
     part = "column" if number.column else "counter"
     title = number.column or number.counter

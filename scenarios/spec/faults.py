@@ -193,7 +193,7 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
 def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     trigger = find_trigger(fault.on)
     if bool(fault.on) == (fault.at_ms is not None):
-        yield f"{key}: expected exactly one of `on` and `at_ms`"
+        yield f"{key}: set either the `on` key or the `at_ms` key, but not both"
     elif fault.on and (trigger is None or trigger.process not in known.processes):
         yield (
             f"{key}.on: invalid trigger {fault.on!r}; expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS', "
@@ -233,7 +233,7 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
         yield f"{key}.where: must list exactly one field, with at least one value to match"
     if fault.where and fault.nth > 1:
-        yield f"{key}.nth: must be 1 when `where` is set"
+        yield f"{key}.nth: must be 1 when `where` is set, not {fault.nth}"
     if fault.do in _SIGNAL_FAULTS and fault.where and (fault.hits, *map(len, fault.where.values())) != (1, 1):
         yield f"{key}.where: expected one value and `hits = 1`, because a {fault.do} fault is injected only once"
     if not 0 <= fault.percent <= 100:

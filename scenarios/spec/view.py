@@ -354,7 +354,7 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
 
 def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_row_field: bool) -> Iterator[str]:
     if bool(column.of) == bool(column.stage):
-        yield f"{key}: expected exactly one of `of` and `stage`"
+        yield f"{key}: set either the `of` key or the `stage` key, but not both"
     for i, part in enumerate(parts(column)):
         yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
     for source in column.until:

@@ -27,7 +27,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"limiter": "leased"},
         expect="PASS",
-        why="each gateway admits only requests that it has already reserved from the shared counter",
+        why="each gateway reserves quota from the shared counter before it admits a request",
     ),
     MetamorphicCase(
         name="periodically synchronized counters",
@@ -80,7 +80,7 @@ METAMORPHIC = (
         overrides={"crash": "after_incr", "carol": "pinned", "atomic_expire": "incr_then_expire"},
         expect="FAIL",
         min_violations=1,
-        why="the counter has no TTL and never resets, so its user is eventually locked out",
+        why="the counter has no TTL and never resets, so the user is eventually locked out",
     ),
     MetamorphicCase(
         name="crash with INCR and EXPIRE in one script",

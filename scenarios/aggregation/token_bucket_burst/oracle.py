@@ -126,6 +126,6 @@ def _steady_users_rejected(responses: list[Line], users: dict[str, dict[str, int
             yield Evidence(
                 "refused_below_the_rate",
                 (line.where,),
-                f"a request from {user} was rejected at 30 requests/s, below the limit",
+                f"{user} had a request rejected while sending only 30 requests/s, below the limit",
                 subjects=(user,),
             )

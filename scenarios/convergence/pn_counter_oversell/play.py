@@ -51,7 +51,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"split": "15+5"},
         expect="PASS",
-        why="each unit belongs to exactly one shop, so no division of the quotas can cause overselling",
+        why="each unit belongs to exactly one shop, so the shops cannot oversell, however stock is split",
     ),
     MetamorphicCase(
         name="fewer customers than units in stock",

@@ -77,7 +77,7 @@ METAMORPHIC = (
         overrides={"ttl_ms": "6000"},
         expect="FAIL",
         min_violations=BATCHES * RECIPIENTS_PER_BATCH,
-        why="a longer TTL only delays the election of the second leader",
+        why="a longer TTL delays the split brain but does not prevent it",
     ),
     MetamorphicCase(
         name="phi accrual failure detector",

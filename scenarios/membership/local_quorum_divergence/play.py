@@ -55,6 +55,6 @@ METAMORPHIC = (
         name="scheduled repair only",
         overrides={"repair": "3000"},
         expect="PASS",
-        why="each repair round compares every range on all live replicas, whether or not clients read it",
+        why="each repair round compares all data on the live replicas, even data that no client reads",
     ),
 )

@@ -51,7 +51,7 @@ METAMORPHIC = (
         name="saved peers",
         overrides={"saved_peers": "on"},
         expect="PASS",
-        why="a majority of the previously known peers can form the cluster without a seed",
+        why="a majority of the previously known peers can form the cluster without a seed node",
     ),
     MetamorphicCase(
         name="seed registry",
@@ -74,6 +74,6 @@ METAMORPHIC = (
         overrides={"order": "seeds_first"},
         expect="FAIL",
         min_violations=24,
-        why="the startup order does not matter while the only seed has no power",
+        why="the startup order does not matter while the only seed node has no power",
     ),
 )

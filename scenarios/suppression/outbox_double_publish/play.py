@@ -37,7 +37,7 @@ METAMORPHIC = (
         name="consumer deduplication only",
         overrides={"consumer_dedup": "on"},
         expect="PASS",
-        why="the consumer applies each event once, however often it is delivered",
+        why="the consumer applies each event once, even if the event is delivered several times",
     ),
     MetamorphicCase(
         name="QoS 2",

@@ -80,7 +80,7 @@ METAMORPHIC = (
         overrides={"retry_until_confirmed": "off"},
         expect="FAIL",
         min_violations=REJECTED_BOOKINGS,
-        why="the orchestrator sends its only compensation request while the compensation service is down",
+        why="the compensation request is sent while the compensation service is down, and is never retried",
     ),
     MetamorphicCase(
         name="orchestrator without compensation",
@@ -95,7 +95,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"bus": "redis"},
         expect="PASS",
-        why="the orchestrator works with any message bus that retains requests",
+        why="the orchestrator works with any message bus that retains undelivered messages",
     ),
     MetamorphicCase(
         name="orchestrator with a handler crash",

@@ -87,7 +87,7 @@ def test_difference_between_long_texts_is_always_shown(tmp_path: Path) -> None:
 
 
 def test_paused_process_is_listed_without_output(batch: BatchObservation) -> None:
-    assert [" ".join(line.split()) for line in look("ps", batch)] == ["w1 up pid 77 longest log gap 4.0 s"]
+    assert [" ".join(line.split()) for line in look("ps", batch)] == ["w1 up pid 77 longest silence 4.0 s"]
 
 
 def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> None:

@@ -29,7 +29,7 @@ from tests.scenarios.spec.test_model import TEXT
         ),
         ('column = "charges"', 'column = "token"', "demo.counter.column: cannot count failing rows: column 'token'"),
         ('column = "charges"', 'column = "charges"\nshow = "som"', "demo.counter.show: invalid enum value 'som'"),
-        ('column = "charges"', "", "demo.counter: expected exactly one of `column` and `counter`"),
+        ('column = "charges"', "", "demo.counter: set either the `column` key or the `counter` key, but not both"),
         (
             'on = "fault:pause"',
             'on = "fault:paus"',
@@ -41,7 +41,11 @@ from tests.scenarios.spec.test_model import TEXT
             'on = "ledger/paid:rejected"',
             "demo.say[4].on: invalid record source",
         ),
-        ("{number} customers", "{nummer} customers", "demo.say[3].says: expected {number} or {bad}, not {nummer}"),
+        (
+            "{number} customers",
+            "{nummer} customers",
+            "demo.say[3].says: unknown placeholder {nummer}; expected {number} or {bad}",
+        ),
     ],
 )
 def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) -> None:

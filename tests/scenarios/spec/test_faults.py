@@ -61,8 +61,11 @@ def test_valid_faults_and_links_are_accepted(fault: str) -> None:
 @pytest.mark.parametrize(
     ("fault", "said"),
     [
-        ('do = "kill"\ntarget = "w1"', ": expected exactly one of `on` and `at_ms`"),
-        ('do = "kill"\ntarget = "w1"\nat_ms = 1\non = "trace:a@w1"', ": expected exactly one of `on` and `at_ms`"),
+        ('do = "kill"\ntarget = "w1"', ": set either the `on` key or the `at_ms` key, but not both"),
+        (
+            'do = "kill"\ntarget = "w1"\nat_ms = 1\non = "trace:a@w1"',
+            ": set either the `on` key or the `at_ms` key, but not both",
+        ),
         ('do = "kill"\ntarget = "w1"\nat_ms = "soon"', ".at_ms: expected a number"),
         ('do = "kill"\ntarget = "w1"\nat_ms = -1', ".at_ms: expected a number"),
         ('do = "kill"\ntarget = "w9"\nat_ms = 1', ".target: unknown process 'w9'"),
