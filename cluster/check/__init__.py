@@ -1,14 +1,20 @@
 """Pure checkers: linearizability of client histories, durability of acknowledged writes, and Raft invariants.
 
-`linearizability` checks a history while it is recorded, `history_checker` checks a complete one, `witness` minimizes a
-violation, `formats` parses history files, and `invariants` monitors node telemetry.
+Entry points:
+- `linearizability` checks a history while it is recorded, and `history_checker` checks a complete one.
+- `formats` parses history files, and `operations` pairs their records into operations.
+- `witness` reduces a violation to a small counterexample.
+- `invariants` monitors node telemetry.
 
-The terms are those of Jepsen, Knossos and Porcupine. A *history* is a sequence of invocations and completions. An
-operation completes as `ok`, `fail` (no effect) or `info` (*indeterminate*: it may take effect at any later time, or
-never). A *position* is an index in the history. A read *observes* the value that it returns, and a compare-and-set
-(CAS) the value that it expects. A *mutation* is a write, CAS or append.
-
-A *model* defines which operations a key supports. The *state* of a key is its current value, or None if it is
-*absent*. The *culprit* is the operation that cannot be linearized. In code, `f` is an operation's function (read,
-write, cas or append), as in Jepsen.
+Terms, mostly those of Jepsen, Knossos and Porcupine:
+- *History*: a sequence of invocations and completions, called *records*. A *position* is an index in the history.
+- *Process*: one sequential client in a history.
+- *Outcome*: `ok`, `fail` (no effect) or `info` (*indeterminate*: it may take effect at any later time, or never).
+- *Linearization*: a sequential order of the operations that respects real time and explains every result.
+- *Observe*: a read observes the value that it returns, and a compare-and-set (CAS) the value that it expects.
+- *Mutation*: a write, CAS or append.
+- *Model*: the operations that a key supports. A *register* supports read, write and CAS.
+- *State*: the current value of a key, or None if the key is *absent*.
+- *Culprit*: the operation that cannot be linearized.
+- `f`: an operation's function ("read", "write", "cas" or "append"), as in Jepsen.
 """

@@ -180,7 +180,10 @@ class Burst:
 def is_burst_linearizable(
     starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], step_counter: StepCounter
 ) -> bool:
-    """Return whether the burst is linearizable from one of `starts`. Raise `SearchLimitExceeded`."""
+    """Return whether the burst is linearizable from one of `starts`. `Burst` describes the arguments.
+
+    Raise `SearchLimitExceeded` after `BUDGET_STEPS` steps.
+    """
     return Burst(starts, pending, events, step_counter).is_linearizable()
 
 
@@ -189,7 +192,7 @@ def find_first_violation(
 ) -> int:
     """Return the index of the event that ends the shortest non-linearizable prefix.
 
-    The whole burst must be non-linearizable. Raise `SearchLimitExceeded`.
+    The whole burst must be non-linearizable. Raise `SearchLimitExceeded` if a prefix needs over `BUDGET_STEPS` steps.
     """
     return (
         find_shortest_failing_prefix(

@@ -1,8 +1,10 @@
-"""Bit operations on the configurations that `register` tracks.
+"""Bit operations with which the linearizability checker (`register`) compares and simplifies configurations.
 
 A *configuration* is one way in which a register's history so far can be linearized: `(state, done, maybe_hidden)`.
-`state` is the register's value. `done` marks the pending operations that are already linearized, and `maybe_hidden`
-those that may have taken effect unobserved, just before the last write. Each mask has one bit per pending operation.
+- `state` is the register's value.
+- `done` marks the pending operations that are already linearized.
+- `maybe_hidden` marks those that may have taken effect just before the last write, which overwrote their effect.
+Both masks have one bit per pending operation.
 
 One configuration *dominates* another if it allows every continuation of the history that the other allows.
 """

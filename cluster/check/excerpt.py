@@ -167,7 +167,10 @@ class BudgetedChecker:
 
 
 def prove_stale_read(history: Sequence[Operation], at: int, initial_values: tuple[State, ...] | None) -> Excerpt | None:
-    """Try to prove the most common violation: operation `at` missed a mutation that completed before it started."""
+    """Try to prove the most common violation: operation `at` missed a mutation that completed before it started.
+
+    Return a non-linearizable excerpt as the proof, or None if none was found.
+    """
     culprit = history[at]
     for mutation_index in _earlier_mutations(history, at):
         excerpt = build_excerpt(history, mutation_index, initial_values)

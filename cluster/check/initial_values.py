@@ -25,7 +25,7 @@ INITIAL_VALUES_MAX = 64
 
 
 def parse_initial_value(text: str) -> State:
-    """Parse an initial value in JSON or EDN, and return its canonical EDN text. Raise `UsageError`."""
+    """Return the canonical EDN text of an initial value in JSON or EDN. Raise `UsageError` if it is invalid."""
     try:
         value = parse_single_value(text)
     except EdnError as error:
@@ -38,7 +38,10 @@ def parse_initial_value(text: str) -> State:
 
 
 def normalize_initial_value(value: State, operations: Sequence[Operation], model: str) -> State:
-    """Normalize a stated initial value as `models.normalize_values` does for operations. Raise `UsageError`."""
+    """Normalize a stated initial value as `models.normalize_values` does for operations.
+
+    Raise `UsageError` if the key has appends and the value's type (list or string) does not match them.
+    """
     if any(o.f == "append" for o in operations):
         example = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
         if value is not None and value[0] != example[0]:

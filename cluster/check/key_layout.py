@@ -33,7 +33,7 @@ class KeyLayout(msgspec.Struct, frozen=True):
     key_in_value_line: int = 0
 
     def split_invocation(self, entry: HistoryEntry) -> tuple[Any, Any]:
-        """Return the key and the value of an invocation. Raise `Malformed`."""
+        """Return the key and the value of an invocation. Raise `Malformed` if it uses another layout."""
         if not self.key_in_value_line:
             if self.key_field_line and entry.key is None:
                 raise Malformed(
@@ -43,7 +43,10 @@ class KeyLayout(msgspec.Struct, frozen=True):
         return _key_and_value(entry) or self._reject_unpaired(entry)
 
     def split_completion(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
-        """Return the key (None if not repeated) and the value of an `ok` completion. Raise `Malformed`."""
+        """Return the key (None if not repeated) and the value of an `ok` completion.
+
+        Raise `Malformed` if keys are part of the value and a read returned a sequence that is not a pair.
+        """
         parts = _key_and_value(entry) if self.key_in_value_line else None
         if parts is None and self.key_in_value_line and f == "read" and type(entry.value) is tuple:
             self._reject_unpaired(entry)

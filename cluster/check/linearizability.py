@@ -6,6 +6,9 @@ Keys start absent (None). `fail` means that the operation had no effect, and an 
 For each key, the checker tracks every *configuration*: every way in which the history so far can be linearized (see
 `register`). If there are too many, the key enters *burst mode*, which searches for just one (see `burst`).
 
+A *witness* is the list of operations that is shown as proof of a violation. A *retired* key is an idle key of which
+only the value is kept.
+
 Invariants:
 - A violation names the first completion that cannot be linearized, with the shortest prefix of its key as the witness.
 - Reaching a limit makes that key unknown, never a guess. Other keys are unaffected.

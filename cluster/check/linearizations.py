@@ -1,6 +1,8 @@
-"""The state graph of one key's possible linearizations, for any model (Wing & Gong 1993).
+"""The graph of partial linearizations of one key's history, for any model (Wing & Gong 1993).
 
-`history_checker` searches this graph with `search` for keys that have appends, and for hard registers.
+`history_checker` searches this graph with `search` for keys that have appends, and for registers on which
+`register_checker` gives up. Each edge linearizes one more mutation (write, CAS or append). An *observation* is a read
+or a CAS: an operation that requires the key to have a particular value.
 
 Successful operations are numbered in completion order. A node is `(state, first, done_ahead, done_indeterminate)`:
 - all successful operations before index `first` are linearized;
@@ -13,7 +15,7 @@ operation `first` completed. An indeterminate operation may take effect at any t
 
 Three reductions keep the graph small:
 - A read is linearized as soon as the state matches, because it changes nothing.
-- All states that no remaining operation can observe are merged into `UNSEEN`.
+- All states that no remaining operation can observe are merged into one placeholder, `models.UNSEEN`.
 - A mutation that is never observed is linearized just before the next write, without branching.
 """
 

@@ -1,10 +1,10 @@
-"""Rejects histories that spell one key or value in two ways.
+"""Rejects histories that represent (spell) one key or value in two ways, before linearizability is checked.
 
 For example, a client writes 1 and reads "1", or clients differ in whitespace, Unicode normalization or code page. The
 checker would treat the spellings as different, and report a false violation or split one key in two.
 
-Two spellings that were both written are distinct values. Letter case is significant: reading "Red" after writing "red"
-is a violation, not a spelling difference.
+Exception: if clients wrote both spellings of a value, they are two distinct values. Letter case is significant: reading
+"Red" after writing "red" is a violation, not a spelling difference.
 """
 
 from __future__ import annotations
@@ -28,7 +28,11 @@ _THOUSANDS = re.compile(r"(?<=[0-9])[_.,'’ ](?=(?:[0-9]{3})+(?![0-9]))")
 
 
 def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
-    """Raise `Malformed`, naming both lines, if a key or value is spelled in two ways."""
+    """Raise `Malformed`, naming both lines, if a key or value is spelled in two ways.
+
+    Also reject a word such as "null" or "none" that was observed but never written, since it probably means absent.
+    The values of keys with appends are not checked.
+    """
     names: dict[str, Operation] = {}
     for key, operations in by_key.items():
         first = names.setdefault(_visible_text(key), operations[0])

@@ -1,8 +1,12 @@
-"""The sequential model of one key: the effect of a read, write, compare-and-set or append on the key's state.
+"""The sequential model that the linearizability checker uses: how each operation changes the state of one key.
 
 States and values are canonical EDN text (`formats.edn.edn_text`), or None for absent, so that 1 and "1" differ. An
 append extends a string or adds an element to a list; the key's values determine which. The text that one append adds is
 a *piece*. For a key with appends, absent, "" and [] are the same state.
+
+`step` is the model itself. `may_become`, `find_last_observations` and `UNSEEN` let the search in `linearizations` skip
+orders that cannot explain the observed values. A value is *observed* if a read returns it or a compare-and-set expects
+it.
 """
 
 from __future__ import annotations
@@ -15,10 +19,11 @@ from cluster.check.operations import Operation
 
 State = str | None
 EMPTY = ('""', "[]")
-# Represents every state that no remaining operation can observe. It is not valid EDN, so it matches no value.
+# Replaces every state that no remaining operation can observe, so that the search visits such states only once.
+# It is not valid EDN, so it matches no value.
 UNSEEN = "\0"
-ALWAYS = 1 << 62  # an index after every operation
-OBSERVED_CHARS_MAX = 1_000_000
+ALWAYS = 1 << 62  # an index after every operation: a piece with this index stays observable, and is never pruned
+OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
 
 
 class Impossible(Exception):
@@ -26,7 +31,16 @@ class Impossible(Exception):
 
 
 def step(state: State, f: str, value: State, expect: State) -> State:
-    """Return the state after an operation. Raise `Impossible` if its result is inconsistent with `state`."""
+    """Apply one operation to `state` and return the new state.
+
+    Args:
+        f: "read", "write", "cas" or "append".
+        value: The value read, written or appended.
+        expect: The value that a compare-and-set expects.
+
+    Raises:
+        Impossible: A read returned, or a compare-and-set expected, a value other than `state`.
+    """
     if f == "write":
         return value
     if f == "append":
@@ -47,7 +61,10 @@ def apply_append(state: State, piece: str) -> State:
 
 
 def quoted_content(state: State) -> str:
-    """Strip the quotes or brackets. A space follows each list element, so that an append only adds a suffix."""
+    """Return the text inside a state's quotes or brackets: `"ab"` gives `ab`, and `[1 2]` gives `1 2 `.
+
+    A space follows each list element, so that an append only adds a suffix.
+    """
     if state is None or state == UNSEEN:
         return state or ""
     return state[1:-1] + (" " if state[0] == "[" else "")
@@ -72,9 +89,10 @@ def may_become(base: str, goal: str, pieces: Iterable[str]) -> bool:
 
 
 def find_last_observations(pieces: Collection[str], observed: Mapping[str, int]) -> dict[str, int]:
-    """Map each piece to the highest index of an observation that contains it, or to -1.
+    """Map each piece to the index of the last operation that observed a value containing it, or to -1 if none did.
 
-    Texts are in `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS`.
+    `observed` maps each observed value to the index of the last operation that observed it. Pieces and values are in
+    `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS`.
     """
     if sum(map(len, observed)) > OBSERVED_CHARS_MAX:
         return dict.fromkeys(pieces, ALWAYS)
@@ -90,9 +108,10 @@ def find_last_observations(pieces: Collection[str], observed: Mapping[str, int])
 
 
 def normalize_values(operations: Iterable[Operation], model: str) -> bool:
-    """Normalize one key's values in place and return whether the key has appends. Raise `Malformed`.
+    """Rewrite one key's values in place so that equal states have equal text. Return whether the key has appends.
 
-    In the kv model, a read of "" means absent unless some operation wrote "".
+    In the kv model, a read of "" means absent unless some operation wrote "". Raise `Malformed` if a key with appends
+    mixes lists and strings.
     """
     operations = list(operations)
     has_appends = any(operation.f == "append" for operation in operations)

@@ -106,7 +106,7 @@ class Operations(msgspec.Struct, frozen=True):
 
 
 def build_operations(entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None) -> Operations:
-    """Sort the entries and pair them into operations. Raise `Malformed`.
+    """Sort the entries and pair them into operations. Raise `Malformed` if they cannot be paired or fit no model.
 
     An empty `model` selects the smallest model that supports all operations. `passed` counts what the parser skipped.
     Entries from an iterator are released as they are consumed, so a long history is not held in memory twice.
@@ -195,7 +195,7 @@ class _OperationBuilder:
         self.emptied: set[str] = set()
 
     def add_entry(self, entry: HistoryEntry) -> None:
-        """Start an operation for an invocation, or complete the pending one. Raise `Malformed`."""
+        """Start an operation, or complete the pending one. Raise `Malformed` if the entry is invalid or unexpected."""
         process = str(entry.process)
         known = self._open_operations.get(process)
         self._position += 1

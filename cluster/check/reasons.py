@@ -40,7 +40,10 @@ class Reason(msgspec.Struct, frozen=True):
 
 
 def find_reason(violation: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
-    """Return the cause of a violation, or None. `operations` is the key's whole history, and `shown` the proof."""
+    """Return the cause of a violation, or None if it has no single cause.
+
+    `operations` is the key's whole history. `shown` is the part of it that proves the violation (see `witness`).
+    """
     culprit = violation.operation
     if culprit.outcome != "ok" or culprit.f not in ("read", "cas"):
         return None

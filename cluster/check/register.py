@@ -1,10 +1,14 @@
-"""Tracks every configuration that a register's history allows (just-in-time linearization: Lowe 2017, §4).
+"""The core of the online linearizability checker: tracks every configuration that a register's history allows.
 
-A *configuration* is one way in which the history so far can be linearized: `(state, done, maybe_hidden)`. `state` is
-the register's value, and `done` is a mask of the pending operations that are already linearized. `maybe_hidden` is a
-mask of the pending reads and writes that may have taken effect just before the last write, which *hides* their effect.
+A *configuration* is one way in which the history so far can be linearized: `(state, done, maybe_hidden)`.
+- `state` is the register's value.
+- `done` is a mask of the pending operations that are already linearized.
+- `maybe_hidden` is a mask of the pending reads and writes that may have taken effect just before the last write, which
+  *hides* their effect.
+The history is linearizable while at least one configuration remains. A configuration is dropped if another one
+*dominates* it, that is, allows every continuation that it allows.
 
-Algorithm:
+Algorithm (just-in-time linearization: Lowe 2017, §4):
 - An operation is linearized as late as possible: when it completes, or when another completion needs it.
 - A read is linearized as soon as the state matches. Its result must therefore be known at its invocation, so the caller
   buffers a read until it returns.

@@ -1,6 +1,7 @@
-"""A resumable depth-first search with a visited set (Wing & Gong 1993, with Lowe's memoization).
+"""A resumable depth-first search for a linearization (Wing & Gong 1993, with Lowe's memoization of visited nodes).
 
-A node combines the set of linearized operations with the model state, and a `StateGraph` supplies its successors.
+A *node* is a partial linearization: the set of linearized operations and the key's resulting state. A `StateGraph`,
+from `burst` or `linearizations`, supplies its successors.
 Memory grows with the steps taken, not with the number of possible linearizations.
 
 Invariants:

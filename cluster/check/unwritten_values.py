@@ -1,4 +1,4 @@
-"""Detects, without a search, observed values that no earlier invocation can have written.
+"""A shortcut for `history_checker`: finds, without a search, a read or CAS of a value that was never written before.
 
 There are no false positives: an ambiguous sequence of appends is accepted, and a write that eventually failed counts as
 a possible source.

@@ -8,6 +8,8 @@ Terms:
 - *Host*: the simulated machine of one node. Its *replica* is the node's protocol state machine.
 - *Policy*: the protocol settings of the nodes (`cluster.core.policy.Policy`).
 - *Monitor*: the checker of one invariant (see `cluster.check`).
+- *Turn*: one node's handling of one input. A step can contain several turns.
+- *Repro*: a file from which a run can be reproduced (see `repro`).
 
 Invariants:
 - The same setup produces the same trace, byte for byte, on any machine and with any Python hash seed.

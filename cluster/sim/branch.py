@@ -1,5 +1,6 @@
 """One branch of a simulated run in the debugger, simulated lazily and traced as it advances.
 
+A *branch* is the original run, or a variant of it in which the user changed something at one step.
 The trace of every simulated step is kept, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
 """
 

@@ -1,6 +1,7 @@
-"""The `compare` command: where two branches of a run diverge, which leader each elects next, and how each ends.
+"""The debugger's `compare` command: where two branches of a run diverge, which leader each elects, and how each ends.
 
 Both branches consume the same random sequence, so latencies also differ after the first difference. The output says so.
+A *turn* is one node's handling of one input.
 """
 
 from __future__ import annotations

@@ -1,10 +1,10 @@
 """The hot keys: the few keys that all simulated clients share, so that their operations conflict.
 
-A *generation* is a fresh set of keys that replaces the previous one. Keys are named `GENERATION/kNUMBER`, so they sort
-by generation.
+A *key generation* is a fresh set of keys that replaces the previous set; it is unrelated to a gossip generation. Keys
+are named `GENERATION/kNUMBER`, so they sort by key generation.
 
-Invariant: the generation only increases. A key of an earlier generation is never chosen again, so the checker can
-finish with it and free its history.
+Invariant: the key generation only increases. A key of an earlier set is never chosen again, so the linearizability
+checker can finish with it and free its history.
 """
 
 from __future__ import annotations
@@ -16,13 +16,14 @@ OPERATIONS_PER_KEY = 200
 
 
 class HotKeyChooser:
-    """Picks random hot keys, and starts a new generation after about `OPERATIONS_PER_KEY` uses of each."""
+    """Picks random hot keys, and starts a new key generation after about `OPERATIONS_PER_KEY` uses of each."""
 
     def __init__(self) -> None:
         self.key_generation = 0
         self._keys_chosen = 0
 
     def next(self, rng: SeededRng) -> str:
+        """Choose the key for the next operation."""
         self._keys_chosen += 1
         if self._keys_chosen > HOT_KEYS * OPERATIONS_PER_KEY:
             self.key_generation = self.key_generation + 1
@@ -31,7 +32,7 @@ class HotKeyChooser:
 
 
 def generation_prefix(key_generation: int) -> str:
-    """Return a prefix that sorts before all keys of this generation and after all keys of earlier ones."""
+    """Return a prefix that sorts before all keys of this key generation and after all keys of earlier ones."""
     return f"{key_generation:07d}"
 
 

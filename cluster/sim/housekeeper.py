@@ -1,10 +1,10 @@
 """A maintenance client that periodically deletes retired hot keys and compacts the store's revision history.
 
 Without it, the store would grow without bound in a long run, and so would every snapshot and restart. The workload
-regularly retires its shared keys and moves on to a fresh set, called a *generation* (see `hot_keys`).
+regularly retires its shared keys and moves on to a fresh set, called a *key generation* (see `hot_keys`).
 
 Invariants:
-- It has its own random stream, so a run that ends before its first round is the same without it.
+- The housekeeper has its own random stream, so it does not affect a run that ends before its first round.
 - A key is deleted only a full round after it was retired, when neither a client nor the auditor can still use it.
 """
 

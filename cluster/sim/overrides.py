@@ -51,7 +51,7 @@ def _step_action_text(action: StepAction) -> str:
 
 
 def parse_override(text: str) -> Override:
-    """Parse a line of `Setup.overrides`. Raise `UsageError` if it is invalid."""
+    """Parse a line of `Setup.overrides`, such as `before 700 crash n3`. Raise `UsageError` if it is invalid."""
     found = _OVERRIDE.match(text)
     action = parse_command(found[2], PROTOCOLS) if found is not None else None
     if found is None or not isinstance(action, Drop | DelayMessage | LabCommand):

@@ -92,7 +92,10 @@ def encode_repro(repro: Repro) -> bytes:
 
 
 def decode_repro(data: bytes, name: str) -> Repro:
-    """Decode a repro of any version, in any common text encoding. Raise `UsageError` or `NewerFormat`."""
+    """Decode a repro of any version, in any common text encoding.
+
+    Raise `NewerFormat` if the file's version is too new for this release, and `UsageError` if the file is invalid.
+    """
     try:
         repro = _decode(decode_text(data), name)
     except TextDecodeError as error:
@@ -131,7 +134,7 @@ def _hash_setup(setup: dict[str, Any]) -> str:
 
 
 def _validate(setup: Setup) -> None:
-    """Parse every line of the setup. Raise `UsageError`."""
+    """Parse every line of the setup. Raise `UsageError` if one is invalid."""
     check_setup(setup)
     if setup.schedule is not None:
         list(iter_schedule(setup, sample_environment(setup)))

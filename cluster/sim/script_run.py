@@ -93,7 +93,7 @@ def encode_script(lines: Sequence[ScriptLine]) -> tuple[str, ...]:
 
 
 def checked_script_lines(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, ...]:
-    """Parse a script and return it in the form that `Setup.script` stores. Raises `UsageError`."""
+    """Parse a script into the form that `Setup.script` stores. Raise `UsageError` if a line cannot be simulated."""
     return encode_script(parse_simulated_script(text, name, nodes))
 
 

@@ -202,7 +202,10 @@ def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
 
 
 def _sample_gossip_policy(setup: Setup) -> GossipPolicy:
-    """Enable the key workload. Short tombstone grace periods cause resets, and a small MTU truncates deltas."""
+    """Enable the gossip key workload, with random limits that exercise rare paths.
+
+    A short tombstone grace period forces peers to refetch a node's state, and a small MTU truncates deltas.
+    """
     rng = SeededRng(setup.seed, "gossip")
     default = GossipPolicy()
     # Room for every node's heartbeat, but for only a few keys.

@@ -95,7 +95,10 @@ class SteppedRun:
                 world.turn_recorder.flush()
 
     def _apply_overrides(self) -> int:
-        """Apply the overrides that are due, and return the number of steps until the next. Raise `UsageError`."""
+        """Apply the debugger overrides that are due, and return the number of steps until the next.
+
+        Raise `UsageError` if an override does not apply.
+        """
         world = self.world
         overrides = self._overrides
         while overrides and overrides[0].before == world.steps + 1:
@@ -120,7 +123,10 @@ class SteppedRun:
             world.run(1)
 
     def _run_phases(self) -> Iterator[int]:
-        """Drive the phases, yielding the number of steps to run before continuing. Raise `ViolationFound`."""
+        """Drive the phases, yielding the number of steps to run before continuing.
+
+        Raise `ViolationFound` if a check fails.
+        """
         world = self.world
         world.begin()
         yield world.setup.steps

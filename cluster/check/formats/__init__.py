@@ -32,7 +32,7 @@ _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':
 
 
 def detect_format(text: str) -> str:
-    """Return the name of the text's format ("jsonl" for empty text). Raise `Malformed`."""
+    """Return the name of the text's format ("jsonl" for empty text). Raise `Malformed` if no format matches."""
     text = _strip_colours(text)
     start = _BLANKS_AND_COMMENTS.match(text).end()  # type: ignore[union-attr]  # it matches everywhere
     if start == len(text):
@@ -55,9 +55,9 @@ def detect_format(text: str) -> str:
 
 
 def entries(text: str, name: str = "", skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Parse a history in the format `name`, which is detected if empty. Raise `Malformed`.
+    """Parse a history in the format `name`, which is detected if empty.
 
-    `skipped` counts skipped input by reason.
+    `skipped` counts skipped input by reason. Raise `Malformed` for an unrecognized format or an invalid record.
     """
     text = _strip_colours(text)
     return FORMATS[name or detect_format(text)](text, SkipReasons() if skipped is None else skipped)

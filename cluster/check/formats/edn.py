@@ -1,4 +1,4 @@
-"""An EDN (extensible data notation) parser and canonical printer. Nothing is evaluated.
+"""A parser and canonical printer for EDN, the Clojure data notation of Jepsen histories. Nothing is evaluated.
 
 nil, booleans, numbers and strings become their Python equivalents. `:a` is a `Keyword`, `#{1}` an `EdnSet` and `#tag x`
 a `Tagged`. Lists and vectors are both tuples, since Clojure considers them equal. A map is a dict keyed by the EDN text
@@ -106,7 +106,7 @@ class _OpenBracket:
 
 
 def parse_values(text: str) -> Iterator[tuple[Any, int]]:
-    """Yield each top-level value with its starting line. Raise `EdnError`."""
+    """Yield each top-level value with its starting line. Raise `EdnError` for invalid EDN."""
     return ((value, line) for value, line, _ in _top_level_values(text, flatten=False))
 
 
@@ -179,7 +179,7 @@ def _check_record_length(length: int, line: int) -> None:
 
 
 def parse_single_value(text: str) -> Any:
-    """Parse text that contains exactly one value. Raise `EdnError`."""
+    """Parse one value. Raise `EdnError` if the text is invalid or does not contain exactly one value."""
     found = list(parse_values(text))
     if len(found) != 1:
         raise EdnError(1, f"expected one value, found {len(found)}")

@@ -45,7 +45,12 @@ class MissingValue(msgspec.Struct, frozen=True):
 class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """One invocation or completion. `value` and `key` use the types of `edn`; fields that the record lacks are None.
 
-    `process` is None for a `reset`, which empties the store and is the only non-client record that parsers emit.
+    Attributes:
+        line: The line in the history file.
+        kind: One of `KINDS`.
+        process: The client. None for a `reset`, which empties the store and is the only non-client entry.
+        f: The operation name, such as "read" or "put".
+        index: The record's own sequence number, used for sorting (see `order`).
     """
 
     line: int
@@ -73,7 +78,7 @@ def name_of(value: Any) -> str:
 
 
 def parse_kind(value: Any, line: int) -> str:
-    """Parse a record type into one of `KINDS`, ignoring case. Raise `Malformed`."""
+    """Parse a record type, ignoring case. Raise `Malformed` if it is not one of `KINDS`."""
     name = name_of(value).strip(" :").lower()
     for kind in KINDS:
         if kind == name:
@@ -84,7 +89,7 @@ def parse_kind(value: Any, line: int) -> str:
 
 
 def parse_process(value: Any, line: int) -> str:
-    """Parse a process ID, which is a number or a name, into a string. Raise `Malformed`."""
+    """Parse a process ID into a string. Raise `Malformed` if it is neither an integer nor a name."""
     name = name_of(value).strip(" :")
     if name:
         return NEMESIS if name.lower() == NEMESIS else name
@@ -98,7 +103,10 @@ def parse_process(value: Any, line: int) -> str:
 
 
 def parse_integer(value: Any, field_name: str, line: int, hint: str = "") -> int | None:
-    """Parse an optional integer, which may be a string. Raise `Malformed`, with the hint `hint` appended."""
+    """Parse an optional integer, which may be a string.
+
+    Raise `Malformed` if it has too many digits, or if it is not an integer; `hint` is appended to the latter message.
+    """
     if value is None or (type(value) is int and abs(value) < _INTEGER_BOUND):
         return value
     is_digits = isinstance(value, str) and value.strip().isdecimal()

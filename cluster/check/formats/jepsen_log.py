@@ -151,7 +151,7 @@ def _strip_quotes(column: str) -> str:
 
 
 def _build_entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
-    """Convert the columns of one operation to an entry. Raise `Malformed`."""
+    """Convert the columns of one operation to an entry. Raise `Malformed` if a column is invalid."""
     rest = columns["rest"]
     if decode_error := describe_undecodable_byte(columns[0].removesuffix(rest)):
         raise Malformed(line, decode_error)

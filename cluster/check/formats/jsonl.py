@@ -68,7 +68,7 @@ def _entries_of_records(records: Iterable[tuple[Any, int]], parser: RecordParser
 
 
 def _convert_fields(found: Any, line: int, types_to_convert: frozenset[type]) -> Any:
-    """Convert, in place, the fields whose type is in `types_to_convert` to the types of `edn`. Raise `Malformed`."""
+    """Convert, in place, the fields whose type is in `types_to_convert`, using `_to_edn_value`."""
     if type(found) is dict:
         for name, value in found.items():
             if type(value) in types_to_convert:
@@ -77,7 +77,7 @@ def _convert_fields(found: Any, line: int, types_to_convert: frozenset[type]) ->
 
 
 def _to_edn_value(value: Any, line: int, depth: int = 0) -> Any:
-    """Convert a JSON value to the types of `edn`. Raise `Malformed`."""
+    """Convert a JSON value to the types of `edn`. Raise `Malformed` for deep nesting, invalid Unicode or infinity."""
     if depth > DEPTH_MAX:
         raise Malformed(line, f"value is nested deeper than {DEPTH_MAX} levels")
     if isinstance(value, str):
@@ -127,7 +127,7 @@ class _BoundedDecoder:
         self._start = 0
 
     def decode(self, at: int, line: int) -> tuple[Any, int]:
-        """Return the value that starts at offset `at`, and the offset of its end. Raise `Malformed`."""
+        """Return the value at offset `at` and its end offset. Raise `Malformed` if it is invalid or too long."""
         if not self._window or at - self._start >= HISTORY_RECORD_CHARS_MAX:
             self._start = at
             self._window = self._text[at : at + 2 * HISTORY_RECORD_CHARS_MAX]
@@ -170,7 +170,10 @@ def _decode_single_line(line: str) -> dict[str, Any] | None:
 
 
 def _decode_values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
-    """Yield each value from offset `at` on, with its line. Top-level arrays are flattened. Raise `Malformed`."""
+    """Yield each value from offset `at` on, with its line. Raise `Malformed` for invalid JSON.
+
+    The items of a top-level array are yielded individually.
+    """
     # Only an escape can produce an unpaired surrogate.
     types_to_convert = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
     began = at

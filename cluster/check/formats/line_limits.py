@@ -11,7 +11,7 @@ _RECORD_ENDS = (b"\n", b"\r", b"}")
 
 
 class LineLimits:
-    """Counts the lines of a history, and the bytes since the last place at which a record could have ended."""
+    """Counts the lines of a history, and keeps a lower bound on the size in bytes of the current record."""
 
     def __init__(self) -> None:
         self._line_feeds = 0
@@ -19,7 +19,7 @@ class LineLimits:
         self._unterminated_bytes = 0
 
     def check(self, chunk: bytes) -> None:
-        """Check the next chunk. Raise `Malformed`."""
+        """Count the next chunk of input. Raise `Malformed` if there are too many lines or a record is too long."""
         self._line_feeds += chunk.count(b"\n")
         if b"\r" in chunk:
             self._carriage_returns += chunk.count(b"\r")

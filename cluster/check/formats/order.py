@@ -1,4 +1,4 @@
-"""Sorts history entries.
+"""Puts the entries of a history file into real-time order, which the linearizability checker requires.
 
 Entries are ordered by `index` if all have one, else by `time` if all have one and the times are not all equal, else by
 their order in the file. Records with equal times are treated as concurrent, as far as each process's own order allows.

@@ -85,7 +85,7 @@ class RecordParser:
             )
 
     def entry(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
-        """Convert a record to an entry, or return None if it is skipped. Raise `Malformed`."""
+        """Convert a record to an entry, or return None to skip it. Raise `Malformed` for a missing or invalid field."""
         unknown: list[str] = []
         if not record.keys() <= FIELDS:
             record, unknown = self._fields_by_name(record, line)

@@ -17,6 +17,8 @@ STEP_DOWN_TIMEOUTS = 4
 
 
 class CheckQuorum(Monitor):
+    """Reports a node that is still leader after `STEP_DOWN_TIMEOUTS` election timeouts without a quorum."""
+
     name = "leaders are heard"
     needs_every_event = False
     reads_only_leaders = True

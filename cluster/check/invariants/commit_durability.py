@@ -29,6 +29,8 @@ MARKS_MAX = 16_384
 
 
 class CommitDurability(Monitor):
+    """Checks each log truncation against the entries that are known to be applied or committed."""
+
     name = "committed entries stay"
 
     def __init__(self) -> None:

@@ -1,6 +1,7 @@
 """Checks that deleted gossip keys stay deleted.
 
-A node whose copy of a peer's state has reached the version of a deletion must never hold the deleted key again.
+Each peer holds a *copy* of the gossip state of a key's owner. Once that copy has reached the version at which the owner
+deleted the key, it must never contain the key again.
 
 A deletion is detected when a key disappears from its owner's periodic report (a `GossipSample`). The check relies on
 the key workload (`cluster.core.gossip.key_workload`), which never sets a key twice.

@@ -31,7 +31,10 @@ def stalled_rounds_max(nodes: int) -> int:
 
 
 class GossipConvergence(Monitor):
-    """Call `begin` after healing, then feed samples until `is_converged`. `checked` counts copies that caught up."""
+    """Reports a node that stops catching up. Call `begin` after healing, then feed samples until `is_converged`.
+
+    `checked` counts the (node, peer) pairs in which the node has caught up with the peer's state.
+    """
 
     name = CONVERGENCE
 

@@ -1,4 +1,9 @@
-"""The input of the gossip and failure detector monitors: one node's view of every node at one moment."""
+"""The input of the gossip and failure detector monitors: one node's view of every node at one moment.
+
+Each node owns its gossip state (a heartbeat and versioned keys), and every peer holds a *copy* of that state. The node
+that holds a copy is the *observer*, and the node that the copy describes is the *subject*. In a *reset*, an observer
+discards the keys of a copy and fetches them again, because it may have missed deletions whose tombstones are purged.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +21,15 @@ _NO_KEYS = WorkloadKeys("", 0, ())
 
 
 class EndpointView(NamedTuple):
-    """One copy of a node's gossip state. `generation` is 0 if the node is unknown; `keys` are its workload keys."""
+    """One copy of a node's gossip state.
+
+    Attributes:
+        generation: Increases each time the subject restarts. 0 if the subject is unknown.
+        version: The highest version of the subject's keys that the copy has.
+        gc_version: The version up to which tombstones have been purged.
+        keys: The keys that the gossip key workload has set on the subject.
+        alive: False if the observer suspects the subject.
+    """
 
     generation: int
     heartbeat: int

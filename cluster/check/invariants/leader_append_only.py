@@ -11,6 +11,11 @@ from cluster.telemetry.events import LogTruncated, NodeReady, NodeState, RoleTak
 
 
 class LeaderAppendOnly(Monitor):
+    """Reports a leader that truncates its log, or whose last index decreases within one term and one process.
+
+    A node's `epoch` increases at each restart, and so identifies the process.
+    """
+
     name = "leader append-only"
     reads_only_leaders = True
 

@@ -19,7 +19,10 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class NoConvictionAfterLocalPause(Monitor):
-    """`checked` counts the pauses that were longer than a gossip interval plus the acceptable pause."""
+    """Compares the time of each conviction with the node's last pause.
+
+    `checked` counts the pauses that were longer than a gossip interval plus the acceptable pause.
+    """
 
     name = LOCAL_PAUSE
     needs_every_event = False

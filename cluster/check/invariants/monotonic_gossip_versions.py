@@ -1,7 +1,13 @@
-"""Monotonic gossip versions: no copy of a node's state moves backwards, and every restart raises the generation.
+"""Monotonic gossip versions: checks that gossip state never moves backwards.
 
-Peers accept only newer state. A node that restarts in the same generation counts its heartbeats and versions from zero
-again, so they ignore it. A copy may lose versions only in a reset, which raises its `gc_version`.
+There are two rules:
+- A peer's copy of a node's gossip state never gets older. The exception is a *reset*, in which the peer discards the
+  copy's keys because it may have missed purged tombstones. A reset lowers the version, but raises `gc_version`, the
+  version up to which tombstones are purged.
+- Every restart raises the node's generation. Otherwise peers would ignore the node's updates, because its heartbeat and
+  version start from zero again.
+
+Restarts are detected by the sample's `epoch`, a count of process starts that is independent of the generation.
 """
 
 from __future__ import annotations
@@ -17,7 +23,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class MonotonicGossipVersions(Monitor):
-    """`checked` counts the samples that were compared with an earlier one."""
+    """Compares each node's consecutive gossip samples. `checked` counts the comparisons."""
 
     name = MONOTONIC_VERSIONS
     needs_every_event = False

@@ -1,6 +1,7 @@
-"""Completeness of failure detection: an observer suspects every node whose heartbeat has stopped advancing there.
+"""Completeness of failure detection: a node (the observer) suspects every peer from which it gets no new heartbeat.
 
-A crashed node has a last heartbeat, so every running node eventually suspects it. The same holds across a partition.
+A crashed node sends no more heartbeats, so every running node must eventually suspect it. The same holds across a
+partition.
 
 Time is measured in the observer's own gossip rounds, which makes the check independent of freezes, clock faults and
 delayed telemetry. The measurement restarts after a local pause or a change of settings, which both move the deadline.
@@ -56,7 +57,10 @@ class _Observer:
 
 
 class SilentNodesSuspected(Monitor):
-    """`checked` counts the silences that were seen to end in a suspicion."""
+    """Reports a peer that is still not suspected after a silence longer than `suspicion_bound_us`.
+
+    `checked` counts the silences that were seen to end in a suspicion.
+    """
 
     name = SILENT_SUSPECTED
 
