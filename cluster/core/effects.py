@@ -1,6 +1,7 @@
-"""The inputs that `Replica.handle` accepts and the effects that it returns.
+"""The inputs that a node's state machine (`Replica.handle`) accepts, and the effects that it returns.
 
-A runtime performs effects in order. A `Persist` may complete asynchronously; the runtime then passes in `Persisted`.
+An *effect* is an action, such as a send or a disk write, for the *runtime* (a node process or the simulator) to
+perform in order. A `Persist` may complete asynchronously; the runtime then passes in `Persisted`.
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 The class names of the inputs are stored in recordings, so do not rename them.
 """

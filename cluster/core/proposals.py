@@ -1,4 +1,7 @@
-"""Tracks client writes that a leader has appended to its log and not yet replied to."""
+"""Tracks client writes that a Raft leader has appended to its log and not yet replied to.
+
+A waiting client is identified by its request's *token*, the number with which the runtime routes the reply.
+"""
 
 from __future__ import annotations
 

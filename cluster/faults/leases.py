@@ -1,7 +1,8 @@
-"""Active faults as leases, each with an owner, an effect and a deadline.
+"""The table of a lab's active faults. Each is a lease with an owner, an effect and a deadline.
 
 A lease here is the record of one injected fault, which ends when it expires or is healed. It is unrelated to the leases
-of Raft reads and of the key-value store.
+of Raft reads and of the key-value store. A command is *resolved* once its targets, such as "leader", have been replaced
+by node names. The *pace* is the speed of lab time, where 1.0 is real time.
 
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
@@ -133,7 +134,10 @@ class LeaseTable:
         return self._last_id
 
     def grant(self, command: model.Leased, roster: Roster, asked: str, by: str, now: Micros) -> Lease:
-        """Create the lease of a resolved fault. Raises `UsageError` at the limit, or if the fault has no effect."""
+        """Create the lease of a resolved fault, which the client `by` requested with the text `asked`.
+
+        Raises `UsageError` if `LEASES_MAX` faults are active, or if the fault has no effect.
+        """
         if len(self._leases) >= LEASES_MAX:
             raise UsageError(f"too many active faults (maximum {LEASES_MAX}): heal a fault first")
         fault_id = self._last_id + 1

@@ -84,7 +84,7 @@ def _delay(fault: LinkFault, rng: Rng) -> Micros:
 
 
 def compose(leases: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> FaultPlan:
-    """Combine the plans of all leases into one, with links and nodes in a deterministic order."""
+    """Combine the plans of individual faults (`leases`) into one, with links and nodes in a deterministic order."""
     links: dict[tuple[NodeId, NodeId], LinkFault] = {}
     nodes: dict[NodeId, NodeFault] = {}
     for plan in leases:

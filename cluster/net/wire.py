@@ -5,6 +5,9 @@ Frames are defined in `cluster.net.framing`. A datagram is a 16-byte keyed BLAKE
 On a TCP connection, the server sends `Challenge`, the client responds with `Proof`, and the server sends `Accepted`
 or closes the connection. Unix sockets are in a directory with mode 0700 and skip the handshake.
 
+The *secret* is a key that all processes of one lab share. A node's *epoch* increases each time its process starts;
+clients send 0.
+
 Invariants:
 - Input is untrusted. Malformed, oversized or unsigned data raises `ProtocolError` and no other exception.
 - Equal messages encode to equal bytes.

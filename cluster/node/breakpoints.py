@@ -1,6 +1,7 @@
-"""Debugger breakpoints, which stop a node before it handles a message or right after a step.
+"""Debugger breakpoints, which stop a node before it handles a matching message or right after a matching input.
 
-`BreakpointInbox` wraps the node's input queue (`Inbox`), so a node without breakpoints has no overhead.
+`BreakpointInbox` wraps the node's input queue (`Inbox`), so a node without breakpoints has no overhead. A *step* here
+is one batch of inputs that the driver handles. The recorder's `recent_steps` differ: each is one handled input.
 
 Invariants:
 - A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.
@@ -23,7 +24,7 @@ from cluster.telemetry.control import BreakpointReached
 
 
 class BreakpointHit(Exception):
-    """Raised to interrupt a step at a breakpoint. It is not an error."""
+    """Raised to interrupt a step at a breakpoint; not an error. `caught` is the report to send to the supervisor."""
 
     def __init__(self, caught: BreakpointReached) -> None:
         super().__init__("stopped at a breakpoint")
@@ -31,7 +32,12 @@ class BreakpointHit(Exception):
 
 
 class BreakpointInbox:
-    """A proxy for the inbox whose `take` checks breakpoints."""
+    """A proxy for the inbox whose `take` checks breakpoints.
+
+    Attributes:
+        patterns: The active breakpoints.
+        version: The version number of `patterns`, which each breakpoint report repeats.
+    """
 
     def __init__(self, inbox: Inbox, recorder: StepRecorder) -> None:
         self.inbox = inbox

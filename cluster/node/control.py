@@ -149,7 +149,7 @@ class ControlLink(asyncio.Protocol):
     # ---- the connection
 
     def send_hello(self, epoch: int) -> None:
-        """Send the first frame, which identifies this node."""
+        """Send the first frame, which identifies this node by its name and epoch (start number)."""
         self._write(Hello("node", self._node, epoch))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -198,7 +198,7 @@ def _ignore_end(reason: str) -> None:
 
 
 async def connect(link: ControlLink, path: str, epoch: int) -> None:
-    """Connect `link` to the supervisor's socket and identify the node. Raises `SupervisorUnreachable`."""
+    """Connect `link` to the supervisor's socket and identify the node. Raise `SupervisorUnreachable` on failure."""
     try:
         await asyncio.get_running_loop().create_unix_connection(lambda: link, path)
     except OSError as error:

@@ -56,7 +56,8 @@ class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
 def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) -> Recovery:
     """Create `count` node directories in `target` from `survivor`. With `damaged`, use the readable part of its log.
 
-    Raises `UsageError`, `CorruptLog` or `StorageFailed`.
+    Raises `UsageError` if `survivor` has no entries or `target` is not empty, `CorruptLog` if the log is unusable, and
+    `StorageFailed` if a directory cannot be used.
     """
     if not (list_segments(survivor) or list_snapshots(survivor)):
         raise UsageError(f"{survivor} is not a node's data directory: it contains no log")

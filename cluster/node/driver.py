@@ -184,7 +184,7 @@ class Driver:
             self._shim.on_duplicate = recorder.record_duplicate
 
     def set_breakpoints(self, patterns: tuple[Pattern, ...], version: int) -> None:
-        """Set the breakpoints. They take effect only while steps are being recorded."""
+        """Set the breakpoints, which apply only while steps are recorded. Breakpoint reports repeat `version`."""
         if self._breakpoints is None and patterns and self._recorder is not None:
             self._recorder.keep_recent_steps()
             self._breakpoints = BreakpointInbox(self.inbox, self._recorder)

@@ -1,4 +1,4 @@
-"""Bounded queues of the inputs for a node's next step.
+"""Bounded queues of the inputs for a node's next *step*: the batch of inputs that the driver handles together.
 
 Invariants:
 - I/O callbacks only enqueue. No input is handled until the driver has read the clock.

@@ -43,7 +43,10 @@ class SegmentedLog:
     """An open write-ahead log. `recovered` is the state that it held when it was opened."""
 
     def __init__(self, directory: Path) -> None:
-        """Lock the directory, replay the log and discard a torn write. Raises `CorruptLog` or `StorageFailed`."""
+        """Lock the directory, replay the log and discard a torn write.
+
+        Raises `CorruptLog` if the log is damaged, and `StorageFailed` if the directory is locked or unusable.
+        """
         self._directory = directory
         _finish_interrupted_repair(directory)
         self._directory_fd = lock_directory(directory)
@@ -201,7 +204,7 @@ def _finish_interrupted_repair(directory: Path) -> None:
 
 
 def lock_directory(directory: Path) -> int:
-    """Create and lock `directory`, and return the descriptor that holds the lock. Raises `StorageFailed`."""
+    """Create and lock `directory`, and return the lock's descriptor. Raise `StorageFailed` if either step fails."""
     try:
         directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         fd = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)

@@ -1,4 +1,4 @@
-"""The send queue for one peer. Frames are buffered during a step and sent in one write.
+"""A node's send queue for one peer. Frames are buffered during a step (one batch of inputs) and sent in one write.
 
 Invariants:
 - Without a connection, messages are dropped: Raft retransmits, and stale messages only do harm. The exception is the

@@ -69,7 +69,7 @@ class Transport:
         self._dial_tasks: list[asyncio.Task[None]] = []
 
     async def listen(self) -> None:
-        """Bind the TCP and UDP ports. Raises `PortUnavailable`."""
+        """Bind the TCP and UDP ports. Raise `PortUnavailable` if either cannot be bound."""
         loop = asyncio.get_running_loop()
         host = self._identity.host
         port = self._identity.members[self._identity.node]
@@ -165,7 +165,7 @@ class Transport:
             self._shim.on_drop(self._identity.node, to, frame, "full" if queue.connected else "down", 0)
 
     def _open_peer(self, proof: wire.Proof, transport: asyncio.Transport) -> PeerSession:
-        """Open an authenticated peer's session. Reject a stale epoch, and close the peer's previous connection."""
+        """Open a peer's session and close its previous one. Reject a stale epoch, which is an earlier process."""
         sender = proof.name
         if sender not in self._identity.members or sender == self._identity.node:
             raise ProtocolError(f"{sender!r} is not a peer of {self._identity.node}")

@@ -5,7 +5,7 @@ incident runs both use this module. Policy, such as when to restart a process, i
 
 Invariants:
 - Processes are addressed by name. Pids are used only for display, and to kill the children if the zygote is gone.
-- Reports arrive in the order in which the kernel delivered them.
+- Reports of state changes (`zygote.Report`) arrive in the order in which the kernel delivered them.
 """
 
 from __future__ import annotations

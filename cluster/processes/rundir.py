@@ -122,7 +122,10 @@ def require_utf8(path: Path) -> Path:
 
 
 def _prepare_base(base: Path, *, private: bool) -> Path:
-    """Create and validate a base. With `private`, other users must have no access. Raise `EnvironmentFailed`."""
+    """Create a base. Raise `EnvironmentFailed` unless its path is short enough and this user owns it and can write.
+
+    With `private`, other users must also have no access.
+    """
     if len(os.fsencode(base / "000000-abcd" / SOCKET_NAME)) + private * _INCIDENT_PATH_BYTES > SOCKET_PATH_BYTES_MAX:
         raise EnvironmentFailed(f"{base} is too long for a Unix socket path: choose a shorter directory")
     try:

@@ -1,5 +1,9 @@
 """Reads and creates the segment files of a write-ahead log, `wal-NUMBER.log`. All calls block.
 
+A *segment* is one preallocated file of the log. A *torn write* is a last write that a crash left incomplete. Unlike
+other damage, it is expected and is discarded. Functions raise `OSError` if I/O fails, `CorruptLog` for damage, and
+`NewerFormat` for a file from a later release.
+
 Invariants:
 - A segment is zero-filled, given its header and synced under a temporary name, then renamed. A file shorter than its
   recorded length is therefore damage, never a torn write.

@@ -1,4 +1,6 @@
-"""Reads and writes snapshot files, `snap-INDEX.bin`. Only the newest is used. All calls block.
+"""Reads and writes a node's Raft snapshot files, `snap-INDEX.bin`. Only the newest is used. All calls block.
+
+Functions raise `OSError` if I/O fails, `CorruptLog` for damage, and `NewerFormat` for a file from a later release.
 
     magic 8 | version 2, 6 zero | body length 8 | CRC-32 of the body 4 | body (msgpack `Snapshot`)        (big-endian)
 

@@ -1,4 +1,4 @@
-"""The write-ahead log's format, and its replay. Sans-IO: nodes and simulated disks do the reading and writing.
+"""The format of a node's write-ahead log, and its replay. Nodes and simulated disks do the reading and writing.
 
 The log is a series of files called segments. A segment is a header followed by records and then zeros. Segments are
 zero-filled in advance, because a synced write into existing blocks needs no metadata update. A record is a 32-byte
@@ -8,6 +8,7 @@ header and a msgpack body:
 
 `behind` encodes the commit index as its distance from the end of the log. The *hard state* is Raft's term and vote. A
 `Persist` is one write request from Raft (`cluster.core.raft.ready`), which `wal_writer` encodes as one or more records.
+A *torn write* is a last write that a crash left incomplete. The *salt* is a per-log number in each segment header.
 
 Invariants:
 - `sequence` numbers the records from 1, without gaps, across all segments.

@@ -1,4 +1,7 @@
-"""Encodes `Persist` requests as write-ahead log records. `cluster.storage.wal` describes the format."""
+"""Encodes Raft's write requests (`Persist`) as write-ahead log records. `cluster.storage.wal` describes the format.
+
+The *hard state* is Raft's term and vote. An `Origin` holds the hard state and the position of the log's last entry.
+"""
 
 from __future__ import annotations
 

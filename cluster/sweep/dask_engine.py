@@ -1,4 +1,4 @@
-"""A sweep engine that runs chunks of seeds on the workers of a dask.distributed scheduler.
+"""Runs a seed sweep on the workers of a dask.distributed scheduler, in *chunks* of a few consecutive simulator seeds.
 
 The scheduler and the workers must be able to import faultline. The operator must ensure that it is the same version; a
 mismatch would show in the trace hash. Dask exchanges pickled objects, so expose its ports only to trusted hosts.

@@ -75,7 +75,7 @@ class Connection:
             self._node_connection = None
 
     async def _connect(self) -> _NodeConnection:
-        """Return the open connection, connecting if necessary. Raise `OSError` or `ProtocolError`."""
+        """Return the open connection, connecting if necessary. Raise `OSError` or `ProtocolError` if that fails."""
         async with self._connecting:
             if self._node_connection is None or not self._node_connection.is_open:
                 connection = _NodeConnection(self.name, self._secret)

@@ -148,7 +148,10 @@ class KeyValueClient:
     # ---- watches ------------------------------------------------------------------------------------------------
 
     async def watch(self, first: str, end: str | None, revision: int = 0) -> AsyncIterator[KeyValue]:
-        """Yield a range's changes from `revision` (0 for now) on, reconnecting as needed. Raise `WatchEnded`."""
+        """Yield a range's changes from `revision` (0 for now) on, reconnecting as needed.
+
+        Raises `WatchEnded` if a node rejects or cancels the watch, for example after a compaction.
+        """
         # The keys already yielded for `revision`, because a batch may end within a revision.
         yielded_keys: set[str] = set()
         while True:

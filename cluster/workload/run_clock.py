@@ -1,6 +1,10 @@
-"""The process-wide clock of an incident's processes: the machine's clock, or a lab clock that can be frozen.
+"""The clock that each process of an incident run uses for timestamps and durations.
 
-Measure durations with this module or with the event loop's time. Both exclude the time for which the run was frozen.
+*Machine time* is the kernel's monotonic clock, which never stops. *Lab time* stops while the run is frozen. *Run time*
+is lab time if this process has installed a lab clock, and machine time otherwise.
+
+Measure durations with this module or with the event loop's time. After `loop_with_lab_clock` has installed a lab clock,
+both exclude freezes.
 """
 
 from __future__ import annotations
@@ -54,7 +58,7 @@ def to_run_time_us(machine_us: Micros) -> Micros:
 
 
 def wall_us() -> Micros:
-    """Return the wall-clock time, excluding the time for which the run was frozen."""
+    """Return the wall-clock time. With a lab clock, subtract the time that freezes and slow motion have cost."""
     machine_us = monotonic.now_us()
     return time.time_ns() // 1_000 - (
         0 if _ProcessClock.clock is None else machine_us - _ProcessClock.clock.now(machine_us)

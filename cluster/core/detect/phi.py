@@ -1,4 +1,8 @@
-"""The suspicion level φ = −log₁₀ P(silence ≥ t), and the silence at which it reaches a threshold.
+"""The failure detector's arithmetic: the suspicion level φ, and the silence at which φ reaches a threshold.
+
+*Silence* is the time since a node's last heartbeat, and φ = −log₁₀ P(a heartbeat takes at least this long). To
+*convict* a node is to mark it down. `pause_us` is the extra silence that is tolerated on top of the mean interval.
+A *score* is a silence relative to the heartbeat statistics (see `SCORE_UNIT`).
 
 Algorithms (the `form` argument):
     normal     The exact tail of the normal distribution (Hayashibara 2004, §IV-C).

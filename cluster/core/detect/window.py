@@ -1,5 +1,6 @@
-"""A sliding window of heartbeat intervals, with their mean and standard deviation (Hayashibara 2004, §IV).
+"""The failure detector's sliding window of heartbeat intervals, with their mean and standard deviation.
 
+The window follows Hayashibara 2004, §IV. The *first estimate* is the interval that is assumed before any is measured.
 All sums are integers, so the statistics are identical on every platform and accumulate no rounding error.
 """
 

@@ -11,9 +11,11 @@ from cluster.core.gossip.messages import KeyValue
 from cluster.core.gossip.ready import DeleteKey, SetKey
 
 WORKLOAD_PREFIX = "workload/"
-KEY_WORKLOAD_ROUNDS = 2  # the usual value of `GossipPolicy.key_workload_rounds`
+# The usual number of gossip rounds between two key changes (`GossipPolicy.key_workload_rounds`).
+KEY_WORKLOAD_ROUNDS = 2
 _LIVE_KEYS_MAX = 4
-# The workload waits at this many keys and tombstones. Peers purge later, and must stay below their key limit.
+# The workload pauses once this many keys and tombstones are stored, because peers keep tombstones for longer than the
+# owner does, and must stay below their key limit.
 _STORED_KEYS_MAX = 64
 
 

@@ -1,4 +1,7 @@
-"""The messages of a Scuttlebutt exchange: SYN(digests) -> ACK(digests, deltas) -> ACK2(deltas).
+"""The messages of a gossip (Scuttlebutt) exchange: SYN(digests) -> ACK(digests, deltas) -> ACK2(deltas).
+
+Each node holds a copy of every node's state. A *digest* summarizes one copy, and a *delta* updates one. To *reset* a
+copy is to discard its keys and receive them all again, which is necessary if it missed a purged tombstone.
 
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """
@@ -13,7 +16,7 @@ from cluster.core.types import NodeId
 class Digest(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """A summary of the sender's state for `node`: generation, heartbeat and highest key version.
 
-    The sender has purged tombstones up to `gc_version`, so it needs no further reset on their account.
+    The sender's copy already reflects all deletions up to `gc_version`, so purging their tombstones forces no reset.
     """
 
     node: NodeId

@@ -38,7 +38,10 @@ class DetectorSettings(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 
 class WorkloadKeys(msgspec.Struct, frozen=True, array_like=True, gc=False):
-    """The undeleted workload keys in one copy of `node`'s state, and the version up to which it is purged."""
+    """The undeleted workload keys (see `key_workload`) that the reporting node holds for `node`.
+
+    Tombstones up to `gc_version` have been purged.
+    """
 
     node: NodeId
     gc_version: int

@@ -1,4 +1,4 @@
-"""The change history since the last compaction, which serves historical reads and watches.
+"""The key-value store's change history since the last compaction, which serves historical reads and watches.
 
 Each change is stored with the value that it replaced. There is no index by key: a write costs two list appends, and a
 historical read scans the changes after its revision.

@@ -25,6 +25,8 @@ IMAGE_BYTES_MAX = 512 * 1024 * 1024
 
 
 class Counters(msgspec.Struct, frozen=True, array_like=True):
+    """The store's scalar state: applied index, revision, entry checksum, lease time and last compacted revision."""
+
     applied: int
     revision: int
     digest: int

@@ -60,6 +60,7 @@ class Keyspace:
         return len(self._items)
 
     def fail(self, error: str) -> Reply:
+        """Build a "fail" reply with `error` and the current revision."""
         return Reply("fail", None, self.revision, error=error)
 
     # ---- reads ------------------------------------------------------------------------------------------------------

@@ -1,9 +1,11 @@
-"""Leases: time-to-live handles whose attached keys are deleted unless a client keeps renewing them.
+"""The key-value store's leases: time-to-live handles whose keys are deleted unless a client keeps renewing them.
 
-Invariants:
-- Lease time is read by the leader and recorded in the log. Replicas never use their own clocks.
+A `lease` parameter is a lease ID. All times are *lease time*: timestamps that the leader records in the log for expiry.
+
+Invariants (`lease_clock` enforces the first two):
+- Replicas expire leases by the timestamps in the log, never by their own clocks.
 - A lease never expires early. As in etcd, time without a leader does not count against it.
-- Leases expire in order of deadline, then of id.
+- Leases expire in order of deadline, then of ID.
 """
 
 from __future__ import annotations
@@ -47,6 +49,7 @@ class Leases:
         return self._leases.get(lease)
 
     def put(self, lease: int, ttl_us: Micros, deadline_us: Micros) -> Lease:
+        """Create the lease with the ID `lease`, without keys, and return it."""
         self._leases[lease] = granted = Lease(ttl_us, deadline_us)
         self._earliest_us = min(self._earliest_us or deadline_us, deadline_us)
         return granted

@@ -12,7 +12,7 @@ from cluster.core.types import SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_MAX, Micros
 
 
 class PendingWrite(msgspec.Struct, gc=False):
-    """A `Persist` in flight. When it completes, the log is durable up to index `covers`."""
+    """A disk write (`Persist`) in flight, numbered `token`. Once it completes, the log is durable up to `covers`."""
 
     token: int
     since_us: Micros

@@ -1,8 +1,8 @@
 """The leader lease, which allows reads without a quorum round trip (thesis §6.4.1).
 
 After a message from the leader, a follower rejects other candidates for the minimum election timeout (see
-`RaftState.lease_reason`). Once a quorum has acknowledged a broadcast, no other leader can therefore be elected for that
-long, measured from the time at which the broadcast was *sent*.
+`RaftState.lease_reason`). Once a quorum has acknowledged a *broadcast* (a numbered heartbeat to all followers), no
+other leader can therefore be elected for that long, measured from the time at which the broadcast was *sent*.
 
 Invariants:
 - The lease is 10% shorter than the minimum election timeout, to allow for clock drift. A larger drift can cause stale

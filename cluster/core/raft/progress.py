@@ -27,7 +27,7 @@ class Progress:
     """The leader's view of one follower.
 
     Attributes:
-        acked_seq: The latest broadcast that the follower responded to.
+        acked_seq: The number of the latest heartbeat broadcast that the follower responded to.
         acked_us: The time of the follower's latest response.
         stream: The snapshot transfer, in the SNAPSHOT state.
     """

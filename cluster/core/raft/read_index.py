@@ -1,4 +1,7 @@
-"""ReadIndex: linearizable reads that do not append a log entry (thesis §6.4).
+"""ReadIndex: linearizable Raft reads that do not append a log entry (thesis §6.4).
+
+A *broadcast* is a heartbeat to all followers, numbered by `seq`. A *round* is the batch of reads that one broadcast
+confirms. A *context* is the number that identifies a read.
 
 Invariants:
 - A read is confirmed only by a quorum's responses to a heartbeat broadcast that was sent after the read arrived.

@@ -49,7 +49,7 @@ class VoteReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         node: The candidate that the voter already voted for, or the leader that it knows.
         term: The voter's term.
-        age_ms: The age of the leader lease.
+        age_ms: For a lease rule, the time since the voter's last leader contact, restart or (on a leader) quorum.
         candidate_log: The index and term of the candidate's last entry.
         voter_log: The index and term of the voter's last entry.
     """

@@ -1,6 +1,9 @@
-"""Log replication and commitment on leaders and followers (§5.3, §5.4).
+"""Log replication and commitment on leaders and followers (Raft paper §5.3, §5.4).
 
-Invariants:
+A *broadcast* is a heartbeat to all followers, numbered by `seq`. Each broadcast starts a *ReadIndex round*: the reads
+that were waiting are confirmed once a quorum acknowledges that broadcast.
+
+Invariants, unless an injected bug is enabled:
 - A leader only appends to its log. A follower truncates its log only at a conflict, never a matching suffix.
 - Only entries of the leader's current term are committed by counting replicas. Older entries are committed
   indirectly (§5.4.2, figure 8).
@@ -90,7 +93,10 @@ def broadcast(s: RaftState, now: Micros) -> None:
 
 
 def replicate(s: RaftState, now: Micros) -> None:
-    """Send new entries to every follower that flow control allows. Followers at the same index share one message."""
+    """Send new entries to every follower that flow control allows, or a full broadcast if reads are waiting for one.
+
+    Followers at the same index share one message.
+    """
     if s.reads.wants_broadcast():
         broadcast(s, now)
         return

@@ -1,5 +1,7 @@
 """All mutable state of a Raft node, and the basic operations on it.
 
+A *broadcast* is a leader's heartbeat to all followers, numbered by `seq`. A *configuration* is a `Membership`.
+
 Invariants:
 - Only functions in this package modify the state, and only during `Raft.step`.
 - `term` never decreases. Within a term, `vote` changes only from None to a node.
@@ -179,7 +181,7 @@ class RaftState:
             self.ready.events.append(RoleChanged(role, self.term, leader, describe_role_change(reason), reason))
 
     def append(self, entries: Sequence[Entry], *, plain: bool = False) -> None:
-        """Append entries, to be persisted at the end of the step. `plain` skips the search for configurations."""
+        """Append entries, to be persisted at the end of the step. Set `plain` if none of them is a configuration."""
         first = self.log.last_index + 1
         if self.unsaved_from is None:
             self.unsaved_from = first

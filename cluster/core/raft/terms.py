@@ -1,4 +1,7 @@
-"""The term checks that precede message handling (§5.1), and the transition to follower.
+"""Raft's term checks, which precede message handling (Raft paper §5.1), and the transition to follower.
+
+A *leader lease* here is the rule that a node rejects candidates while it has had recent contact with a leader (see
+`RaftState.lease_reason`).
 
 Invariants:
 - A message with a higher term makes the node a follower in that term. The exceptions are PreVote requests and grants
@@ -52,7 +55,11 @@ def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Mi
 
 
 def reject_stale_message(s: RaftState, sender: NodeId, message: RaftMessage) -> None:
-    """Reject a request from an earlier term, and include the current term in the response."""
+    """Handle a message from an earlier term.
+
+    Reject a request, with the current term in the response. Ignore a response, except that a candidate reports a vote
+    rejection as an event.
+    """
     if isinstance(message, AppendEntries):
         s.send(sender, AppendEntriesResponse(s.term, False, message.prev_index, 0, 0, message.seq))
     elif isinstance(message, InstallSnapshot):
@@ -69,9 +76,10 @@ def reject_stale_message(s: RaftState, sender: NodeId, message: RaftMessage) -> 
 
 
 def find_blocking_lease(s: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
-    """Return the lease that rejects this candidate, or None if there is none.
+    """Return the reason to reject this candidate because of a leader lease, or None if no lease applies.
 
-    A real vote request is rejected only with CheckQuorum. Without it, an isolated leader could never be replaced.
+    A lease never blocks an election for a leadership transfer. It blocks pre-votes, but blocks real votes only if
+    CheckQuorum is on. Otherwise a leader that has lost its quorum would not step down, and could block elections.
     """
     if message.transfer or not (message.pre or s.policy.check_quorum):
         return None

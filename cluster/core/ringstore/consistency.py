@@ -1,4 +1,7 @@
-"""Consistency levels: how many replicas must respond to a request, and in which data centres.
+"""The ring store's consistency levels: how many replicas must respond to a request, and in which data centres.
+
+A *hint* is a write that a coordinator stores for a replica that missed it. A *pending replica* is a node that will own
+the key once a ring change is complete.
 
 Invariants:
 - Only responses from replicas count towards a consistency level. Hints do not.

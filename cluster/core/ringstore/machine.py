@@ -120,6 +120,7 @@ class RingStore:
 
     @property
     def serves(self) -> bool:
+        """Whether this node coordinates requests. It does not after its removal, or while it is joining."""
         return self._topology.serves
 
     @property

@@ -1,6 +1,9 @@
 """The ring store's internode messages, client requests and replies.
 
 The sender of a request chooses its `id` and never reuses it, even after a restart. A response repeats that id.
+
+A *row* maps columns to timestamped values, called *cells*, and its *digest* is its hash. A *leaf* is a bucket of rows
+that anti-entropy compares by one hash. The *shadow round* is the startup phase in which a node learns the ring.
 """
 
 from __future__ import annotations
@@ -73,6 +76,8 @@ class Sample(msgspec.Struct, frozen=True, array_like=True, tag="s"):
 
 
 class Sampled(msgspec.Struct, frozen=True, array_like=True, tag="t"):
+    """The response to `Sample`. `same` is whether the digests match."""
+
     id: int
     same: bool
 

@@ -1,5 +1,8 @@
 """The state that a ring store node's components share: rows, ring, suspected nodes, timers and pending effects.
 
+A *row* maps a key's columns to timestamped values, called *cells*. Token ranges are identified by their `number` in the
+current `Placement`.
+
 Invariants:
 - `rows` mirrors the disk. Cells are merged only once they are durable, so no read returns data that a crash could lose.
 - A coordinator that is also a replica sends itself the same messages as any other replica.

@@ -1,7 +1,8 @@
 """Replica placement: maps each key to its replicas, given the ring and the replication factors.
 
-Placement walks the ring from the key's token. In each data centre it picks nodes in distinct racks first, then any
-other nodes, until the replication factor is reached.
+A key's *token* is its hash, which is a position on the ring; nodes own tokens too. Placement walks the ring from the
+key's token. In each data centre it picks nodes in distinct racks first, then any other nodes, until the replication
+factor is reached.
 
 Natural replicas are those of the current ring. Pending replicas will own the range after a ring change: they receive
 writes, but never substitute for a natural replica. Concurrent changes can finish in any order, so a node is pending if
@@ -79,6 +80,7 @@ class Placement:
         return self._replicas[number] if self._replicas else Replicas(())
 
     def of(self, key: str) -> Replicas:
+        """Return the replicas of `key`."""
         return self.replicas(self.range_of(key))
 
     def dc_of(self, node: NodeId) -> str:

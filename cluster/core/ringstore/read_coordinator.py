@@ -1,8 +1,9 @@
-"""The coordinator's side of a read: digest comparison, speculative retry and read repair.
+"""The coordinator's side of a ring store read: digest comparison, speculative retry and read repair.
 
-The coordinator queries only as many replicas as the consistency level requires: one for the row, the others for a
-digest. It prefers itself, then its own data centre, and breaks ties randomly. It queries the remaining replicas only if
-the first ones are slow.
+The coordinator queries only as many replicas as the consistency level requires: one for the row, the others for its
+*digest* (hash). It prefers itself, then its own data centre, and breaks ties randomly. It queries the remaining
+replicas only if the first ones are slow (*speculative retry*). *Read repair* sends the result to outdated replicas.
+A *pending replica* is a node that will own the key once a ring change is complete.
 
 Invariants:
 - The result holds the newest cell of each column among a set of replicas that satisfies the consistency level.
@@ -31,7 +32,7 @@ OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
-    """A read in flight."""
+    """A read in flight. `token` routes the reply to the client, and `need` is what the consistency level requires."""
 
     token: int
     read: Read

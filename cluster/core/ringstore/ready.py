@@ -2,6 +2,9 @@
 
 A runtime performs effects in order. Each `Persist` must be atomic. It may complete asynchronously; the runtime then
 passes in `Persisted`, in the order in which the writes were issued.
+
+A *ring entry* (`ring.Member`) is a node's status and position in the ring. Its *epoch* increases when the node rejoins
+after a removal. *Seeds* are the nodes from which a starting node learns the ring, in its *shadow round* (see `shadow`).
 """
 
 from __future__ import annotations
@@ -35,6 +38,8 @@ class RequestReceived(msgspec.Struct, frozen=True):
 
 
 class Persisted(msgspec.Struct, frozen=True):
+    """Reports that the `Persist` with this token is durable."""
+
     token: int
 
 

@@ -1,4 +1,7 @@
-"""Ring membership. Entries form a lattice, so nodes converge on the same ring in whatever order gossip arrives.
+"""The ring store's membership. The *ring* maps each node to an *entry*: its status, location and tokens.
+
+A *token* is a position on the hash ring. An entry's *epoch* increases each time the node rejoins after a removal.
+Merging keeps the newer of two entries, so nodes converge on the same ring in whatever order gossip arrives.
 
 Invariants:
 - Of two entries for a node, the one with the higher epoch wins. Within an epoch, the later status wins.

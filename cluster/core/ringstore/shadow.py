@@ -1,6 +1,7 @@
 """The shadow round, as in Cassandra: a restarting node learns the ring from a peer before it serves or gossips.
 
-The round ends at the first of these conditions:
+*Seeds* are the nodes that it contacts for this purpose, and the *saved ring* is the ring on its own disk. The round
+ends at the first of these conditions:
 
 - A serving node responds: adopt its view of the ring and start.
 - This node is a seed, and all other seeds (if any) are in their shadow rounds or `ring_delay_us` has passed: start.

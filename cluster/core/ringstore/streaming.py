@@ -1,4 +1,4 @@
-"""Streams a token range that this node gains from its current replicas, page by page.
+"""Streaming for ring changes: a node that gains a token range copies its rows from the current replicas, in pages.
 
 Invariants:
 - The rows of all live replicas are merged. Enough replicas must finish to overlap with every write quorum.

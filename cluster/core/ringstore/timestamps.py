@@ -1,4 +1,4 @@
-"""Generates cell timestamps from a wall clock, an NTP-corrected clock or a hybrid logical clock.
+"""Generates the ring store's write timestamps from a wall clock, an NTP-corrected clock or a hybrid logical clock.
 
 Invariants:
 - The timestamps of one generator strictly increase, even if the wall clock steps backwards.

@@ -1,4 +1,7 @@
-"""Ring changes: removing a node, and rejoining after a removal. `ring` defines the statuses and epochs involved.
+"""Ring changes in the ring store: removing a node, and rejoining after a removal.
+
+A node's *ring entry* holds its status and its *epoch*, which increases with each rejoin (see `ring`). To *stream* a
+token range is to copy its rows from the current replicas.
 
 Invariants:
 - Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled. A removal is decided by a

@@ -1,4 +1,6 @@
-"""The coordinator's side of a write: sends it to the replicas and replies once the consistency level is met.
+"""The coordinator's side of a ring store write: sends it to the replicas and replies once enough have acknowledged.
+
+A *hint* is a copy of the write that the coordinator keeps for a replica that missed it (see `hints`).
 
 Invariants:
 - If too few replicas are alive for the consistency level, the write fails before anything is sent.
@@ -26,6 +28,8 @@ class PendingWrite(msgspec.Struct):
     """A write in flight.
 
     Attributes:
+        token: The number that routes the reply to the client.
+        need: The acknowledgements that the consistency level requires.
         silent: The replicas that have not responded yet.
         heard: The replicas that have acknowledged the write, in order.
         answered: Whether the client has been sent a reply.
