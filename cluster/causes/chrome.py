@@ -1,5 +1,7 @@
 """Exports a trace in Chrome's Trace Event Format for Perfetto, with a track per node and an arrow per message.
 
+A *slice* is a bar on a track. There is one for each turn (one node's handling of one input), leader term and fault.
+
 Invariants:
 - Perfetto binds an arrow to the innermost open slice. Slices on a track therefore nest and never cross, an arrow is
   written after its slice, and a loss (a zero-length slice) is written after the arrows.

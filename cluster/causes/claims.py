@@ -152,7 +152,10 @@ class Handled(Claim, frozen=True):
 
 
 class WriteSubmitted(Claim, frozen=True):
-    """`node` submitted a disk write, which completed at `synced_step`, was cut off at `crashed_step`, or neither."""
+    """`node` submitted the disk write numbered `token`.
+
+    The write completed at `synced_step`, or the process ended first, at `crashed_step`. If neither, both are None.
+    """
 
     node: NodeId
     token: int
@@ -260,7 +263,7 @@ class InvariantViolated(Claim, frozen=True):
 
 
 class Witnessed(Claim, frozen=True):
-    """One of the records on which a checker based its violation. `node` is "" for a record that names none."""
+    """A piece of evidence (`observation`) that a checker cited for a violation. `node` is "" if it names no node."""
 
     node: NodeId
     observation: str
@@ -289,6 +292,6 @@ class TraceIncomplete(Claim, frozen=True):
 
 
 class Omitted(Claim, frozen=True):
-    """The middle of a long answer. The text only counts these claims."""
+    """The claims left out of the middle of a long answer. They are displayed only as a count."""
 
     claims: tuple[Claim, ...]

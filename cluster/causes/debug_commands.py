@@ -45,6 +45,8 @@ class RunPosition(msgspec.Struct, frozen=True):
 
 
 class GoTo(msgspec.Struct, frozen=True):
+    """Go to a position in the run (the `to` command)."""
+
     position: RunPosition
 
 
@@ -55,6 +57,8 @@ class Move(msgspec.Struct, frozen=True):
 
 
 class Find(msgspec.Struct, frozen=True):
+    """List the matches of a pattern after the current step."""
+
     pattern: Pattern
 
 
@@ -162,7 +166,7 @@ DebuggerCommand = (
 
 
 def parse_command(text: str, protocols: ProtocolSet) -> DebuggerCommand:
-    """Parse one line of debugger input. Raise `UsageError`."""
+    """Parse one line of debugger input. Raise `UsageError` for an unknown command or invalid arguments."""
     words = split(text, signs=False)
     if not words:
         raise incomplete_command(text, "a command such as 'why'")
@@ -189,7 +193,7 @@ def command_name(text: str) -> str:
 
 
 def parse_pattern_line(text: str, protocols: ProtocolSet) -> Pattern:
-    """Parse a line that contains only a pattern. Raise `UsageError`."""
+    """Parse a line that contains only a pattern. Raise `UsageError` if it is invalid or more words follow."""
     line = WordReader(text, split(text, signs=False))
     pattern = read_pattern(line, protocols)
     line.end()

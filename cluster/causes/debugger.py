@@ -1,5 +1,8 @@
 """The read-only debugger, which navigates, searches, explains and exports a run. Other debuggers extend it.
 
+A step is one numbered event of the run, and a pattern is a search expression (see `patterns`). A branch is an
+alternative continuation of a simulated run, for example with one message dropped.
+
 Invariants:
 - No command here changes the run.
 - Positions mean the same in every command: step 877 is the 877th step, and m906 is the message with id 906.
@@ -56,7 +59,8 @@ class NotReached(UsageError):
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one command: the new position and the output lines.
 
-    `branch` is the name of the current branch. `reasons` and `hits` repeat parts of `text` as structured data.
+    `branch` is the name of the current branch. `reasons` (the causes) and `hits` (the search matches) repeat parts of
+    `text` as structured data.
     """
 
     step: int
@@ -69,7 +73,11 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ViolationEvidence(Protocol):
-    """An invariant violation and its evidence."""
+    """An invariant violation and its evidence.
+
+    `evidence` is the checker's summary. `observations` are the records that it cites, each with a node and a time.
+    `witness` has supporting lines of text, which are shown if there are no observations.
+    """
 
     @property
     def check_name(self) -> str: ...
@@ -271,7 +279,7 @@ class ReadOnlyDebugger(Generic[R]):
         return answer
 
     def to_violation(self) -> Answer:
-        """Go to the next violation in the trace, or to the last one if none follows. Raise `NotReached`."""
+        """Go to the next violation, or to the last one if none follows. Raise `NotReached` if the run has none."""
         self.run.finish()
         if self.run.violation is None:
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")

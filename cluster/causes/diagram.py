@@ -54,7 +54,8 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         message_kind: The kind of all messages in the row.
         kinds: In a fold, the number of messages of each kind.
         lost: In a fold, how many of those messages were lost.
-        ahead: The role changes that an earlier row already shows although they happen after this row, as (node, step).
+        ahead: The (node, step) of each role change that is drawn in a row above, although it happened after this row
+            began. This row is drawn with the new role, so that the node's lifeline stays consistent.
         is_background: Whether the row's messages are background traffic, such as gossip.
     """
 

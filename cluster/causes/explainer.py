@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 class Traffic(Enum):
-    """How prominently a kind of message is shown when it changes nothing important."""
+    """How prominently a kind of message is shown when it changes nothing important, from most to least prominent."""
 
     NOTABLE = auto()  # always has its own row in the diagram
     ROUTINE = auto()  # collapsed in the diagram
@@ -115,7 +115,7 @@ class ViolationSubject(msgspec.Struct, frozen=True):
 
 
 class TraceIndex(Protocol):
-    """Data that a protocol derives from the turns as they are traced. `RunTrace.index` returns it."""
+    """Data that a protocol derives from the turns as they are traced. Look it up with `RunTrace.index`."""
 
     def add(self, turn: Turn) -> None: ...
 
@@ -128,7 +128,7 @@ class Explainer:
         fields: The node fields whose changes are traced, with their initial values.
         notable_fields: The fields whose change gives a message its own row in the diagram.
         durable_fields: The fields that a process can start with only if it has run before.
-        parts: The names that `show NODE PART` accepts.
+        parts: The parts of a node's state that `show NODE PART` can list, such as "log".
         invariants: The invariants that `explain_violation` handles.
     """
 
@@ -179,7 +179,11 @@ class Explainer:
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        """Return a function that finds a later (step, description) at which a `why` question would have an answer."""
+        """Support the hint for a `why` question that was asked too early, such as `why commit 21` before entry 21.
+
+        The returned function searches the trace so far. It returns the (step, description) from which the question
+        has an answer, or None.
+        """
         return None
 
     def explain_violation(
@@ -199,16 +203,16 @@ class Explainer:
         return ()
 
     def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
-        """List one of `parts`. Raise `UsageError` if the trace does not have it."""
+        """List one part of a node's state (see `parts`). Raise `UsageError` if the trace does not have that part."""
         raise NotImplementedError(part)
 
     def state_reports(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[TraceReport]:
-        """Return the reports with which a node's trace must begin if the steps up to `step` are discarded."""
+        """Return a snapshot of a node's protocol state at `step`, to begin a trace whose older steps are discarded."""
         return ()
 
 
 class ProtocolSet:
-    """The protocols of a run, with their combined tables. Where several could answer, the first one does."""
+    """The explainers of a run's protocols, with their tables merged. If several could answer, the first one does."""
 
     def __init__(self, *explainers: Explainer) -> None:
         self.explainers = explainers

@@ -1,8 +1,14 @@
-"""Search patterns, and matching them against a trace: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`.
+"""Defines the debugger's search patterns and finds their matches in a trace, for `to`, `find` and `why`.
 
-A turn is one node's handling of one input, and a step is one numbered event of the run.
-For an input (a message, timer, disk write or request), the debugger stops just before the matching step. For an effect,
-it stops after the step. Roles are resolved per step: `from leader` matches any node that considered itself leader then.
+Example patterns: `RequestVote from n4`, `role leader`, `commit 21 of n1`, `crash`. `pattern_parser` has the syntax.
+A step is one numbered event of the run, and a turn is one node's handling of one input.
+
+The debugger stops:
+- Before an input (a received message, timer, disk write or request): `to RequestVote` leaves the message unread.
+- After any other match, including a lost message: `to role leader` shows the node as the new leader.
+
+A pattern can name nodes by role: `from leader` matches any node that considered itself leader when it sent the
+message. The exceptions are `start`, `crash` and `pause`, which match only node names.
 """
 
 from __future__ import annotations
@@ -23,7 +29,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
 
-Targets = tuple[str, ...]
+Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
 MESSAGE: Final = "message"
 BECOMES: Final = "becomes"  # a node changes its role or its leader
 PARTITION: Final = "partition"  # as the value of `fault`: any fault that partitions the network
@@ -52,8 +58,11 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         text: The pattern as the user typed it.
-        what: `MESSAGE`, `BECOMES` or an event name such as "commit".
-        kinds: The message kinds to match; empty for any.
+        what: The event to match: a message (`MESSAGE`), a change of role or leader (`BECOMES`), or the name of
+            another event, such as "commit".
+        kinds: The message kinds to match, such as "RequestVote"; empty for any.
+        lost: Whether to match lost messages instead of received ones.
+        conditions: The comparisons that a message must satisfy, such as `term > 1`.
         value: The event's argument, such as a role, an index or a key; "" for any.
         of: The nodes at which the event occurs; empty for any.
         subjects: The nodes that the event is about, such as the suspected ones; empty for any.
@@ -77,7 +86,14 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Hit(msgspec.Struct, frozen=True):
-    """A match at `step`. `stop_step` is the step at which the debugger stops: one earlier for an input."""
+    """One match of a pattern.
+
+    Attributes:
+        step: The step at which the event occurred.
+        stop_step: The step at which the debugger stops: `step - 1` for an input, otherwise `step`.
+        text: A one-line description of the event.
+        message: The id of the message that was received or lost, or 0 if there is none.
+    """
 
     step: int
     stop_step: int = msgspec.field(name="stand")
@@ -89,7 +105,7 @@ def _has_input_kind(turn: Turn, pattern: Pattern) -> bool:
     return turn.input_kind == pattern.what
 
 
-# The events that every run has. Those without `matches` happen outside the nodes.
+# The events that every run has. Those without a match function are not node inputs: see `_matches_external_event`.
 _COMMON_EVENTS: Final = (
     EventType(TIMER, "a timer fires", _has_input_kind, is_input=True),
     EventType(DISK, "a disk write completes", _has_input_kind, is_input=True),

@@ -1,6 +1,7 @@
 """Answers `why PATTERN`, and describes the events and node states of one step.
 
 An answer is a list of claims (checkable statements). It covers the run up to the step at which the question is asked.
+A pattern is a search expression such as `role leader`, and a hit is one match (see `patterns`).
 """
 
 from __future__ import annotations
@@ -105,7 +106,10 @@ def _is_crash_after(trace: RunTrace, external_event: ExternalEvent, turn: Turn) 
 
 
 def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
-    """Resolve targets to nodes at `step`. `leader` is the leader with the highest term."""
+    """Convert node names and the roles `leader` and `followers` to the nodes that they mean at `step`.
+
+    `leader` is the leader with the highest term, and `followers` are all other nodes.
+    """
     leading = [
         (trace.int_value(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
     ]

@@ -62,9 +62,12 @@ def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since: int, until: int)
 def active_faults(
     trace: RunTrace, nodes: Sequence[NodeId], since: int, until: int, faults: set[int], *, late: bool = False
 ) -> Iterator[Claim]:
-    """List, newest first, the given `faults` and the faults and process stops that affected `nodes` between two steps.
+    """List the faults that may explain missing messages between steps `since` and `until`, newest first.
 
-    With `late`, faults that delay messages count too.
+    The result has:
+    - The faults whose ids are in `faults`.
+    - The clock and disk faults on `nodes` and, with `late`, the faults that delay their messages.
+    - The stops and pauses of the processes of `nodes`.
     """
     ended = {
         record.event.id: record.step

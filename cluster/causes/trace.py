@@ -2,6 +2,7 @@
 
 A step is one numbered event of the run, and a turn is one node's handling of one input. A node's first turn has the
 input kind START (its process started) or RECORD (tracing began on a running process), and reports its whole state.
+A *field* is a traced value of a node, such as its role or term. A *gap* is a period missing from a node's trace.
 
 Invariant: records are appended in the order in which they occurred, so an answer about past steps stays true.
 """
@@ -144,7 +145,7 @@ class RunTrace:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
     def index(self, kind: type[IndexT]) -> IndexT:
-        """Return the index that an explainer lists in `Explainer.indexes`."""
+        """Return the protocol-specific index of type `kind`, which an explainer must list in `Explainer.indexes`."""
         return cast(IndexT, self._indexes[kind])
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:

@@ -1,4 +1,4 @@
-"""Lists the invariant violations of a run, and explains one with the help of the protocol that it concerns."""
+"""Lists the invariant violations in a trace, and explains one of them for the debugger's `why violation`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class CitedObservation(Protocol):
-    """An observation that a checker cites as evidence (`check.violation.Observation`)."""
+    """A record that a checker cites as evidence: what it saw at which node and time (`check.violation.Observation`)."""
 
     @property
     def node(self) -> NodeId: ...

@@ -1,4 +1,4 @@
-"""Causal chains: traces a node's action back to a timer, a client, an operator, a fault or a gap in the trace.
+"""Builds the causal chains of `why`: from a node's action back to a timer, client, operator, fault or trace gap.
 
 A turn is one node's handling of one input, and a claim is one line of the answer.
 A chain always ends, because each cause is older than its effect.

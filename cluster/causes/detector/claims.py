@@ -1,6 +1,7 @@
 """The claims about the failure detector. Each is one checkable line of a `why` answer.
 
 `node` is the observer, and `subject` the node that it monitors. Durations are measured on the observer's clock.
+The detector suspects the subject when φ, a suspicion level that grows with the silence, reaches a threshold.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ class SuspicionStarted(_PairClaim, frozen=True):
 
 
 class SuspicionEnded(_PairClaim, frozen=True):
-    """A heartbeat ended the suspicion, and a silence of `silence_us`."""
+    """`node` stopped suspecting `subject`, because a heartbeat arrived after a silence of `silence_us`."""
 
     silence_us: Micros
 
@@ -79,7 +80,10 @@ class StaleHeartbeatCounted(_PairClaim, frozen=True):
 
 
 class SuspectedBy(Claim, frozen=True):
-    """Which running nodes suspect `subject`. Those in `earlier` no longer do; for `unknown`, the trace cannot tell."""
+    """The running nodes that suspect `subject` (`observers`).
+
+    The nodes in `earlier` suspected it before but no longer do. For those in `unknown`, the trace lacks the state.
+    """
 
     subject: NodeId
     observers: tuple[NodeId, ...]

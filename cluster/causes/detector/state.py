@@ -19,7 +19,7 @@ from cluster.telemetry.gossip_trace import DetectorUpdate
 
 
 class DetectorView(msgspec.Struct, frozen=True):
-    """A node's detector after `step`, the last step that involved it, at time `now_us` on the node's clock."""
+    """The state of a node's failure detector after `step`, its last update, at time `now_us` on the node's clock."""
 
     node: NodeId
     step: int

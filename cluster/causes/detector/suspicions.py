@@ -1,7 +1,10 @@
 """Answers `why n3 suspected`: why an observer suspects a node, why it did earlier, or why it does not yet.
 
-The subject is the monitored node, and a turn is one node's handling of one input. Every figure comes from the
-detector's recorded state at the step that is explained, so later changes of the settings do not affect it.
+The *observer* is the node whose failure detector monitors the *subject*. Its *verdict* is whether it suspects the
+subject, and a *conviction* is the start of a suspicion. A turn is one node's handling of one input.
+
+Every number comes from the detector's recorded state at the step that is explained, so later changes of the settings
+do not affect an answer.
 """
 
 from __future__ import annotations
@@ -74,9 +77,11 @@ def suspected_by(trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step
 def why_suspected(
     trace: RunTrace, subject: NodeId, nodes: Sequence[NodeId], step: int, *, negated: bool = False
 ) -> list[Claim]:
-    """Say who suspects `subject`, and explain the verdict of one observer. With `negated`, pick one that does not.
+    """List the nodes that suspect `subject`, then explain the verdict of one observer.
 
-    The observer is the first that suspected the subject in its newest outage, or else the one that is closest to it.
+    The chosen observer is:
+    - The first node that suspected the subject in its newest outage, if there is such a node.
+    - Otherwise, or with `negated` (`why n3 not suspected`), the node that is closest to suspecting the subject.
     """
     summary = suspected_by(trace, subject, nodes, step)
     suspicions = _newest_suspicions(trace, subject, step)
@@ -116,7 +121,10 @@ def _urgency(trace: RunTrace, observer: NodeId, subject: NodeId, step: int) -> f
 
 
 def why_verdict(trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *, negated: bool = False) -> list[Claim]:
-    """Explain whether `observer` suspects `subject` after `step`. Unless `negated`, explain an ended suspicion too."""
+    """Explain why `observer` does or does not suspect `subject` after `step`.
+
+    A suspicion that has ended is explained too, unless the question was `not suspected` (`negated`).
+    """
     view = detector_at(trace, observer, step)
     suspicion = None if negated else _newest_suspicions(trace, subject, step).get(observer)
     if view is None or subject not in view.subjects:

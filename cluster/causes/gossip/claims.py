@@ -2,6 +2,9 @@
 
 `node` is the node whose state a claim describes, and `subject` the node that this state is about. A `message` of 0
 means that the sending was not traced.
+
+Each node publishes a state: a heartbeat number and a set of keys. Its *generation* identifies one start of its process,
+a *version* orders the changes within a generation, and a *tombstone* is the record of a deleted key.
 """
 
 from __future__ import annotations
@@ -60,7 +63,7 @@ class HeartbeatProduced(Claim, frozen=True):
 
 
 class HeartbeatReceived(_Reception, frozen=True):
-    """The message advanced the heartbeat of `subject` that `node` knows."""
+    """The message gave `node` a newer heartbeat of `subject`."""
 
     subject: NodeId
     generation: int
@@ -169,7 +172,7 @@ class RumourSpread(Claim, frozen=True):
 
 
 class RumourArrival(Claim, frozen=True):
-    """`node` first had the rumor `delay_us` after its start or, unless `has_arrived`, still lacks it by then."""
+    """`node` learned the rumor `delay_us` after the rumor began. If not `has_arrived`, it still lacked it then."""
 
     node: NodeId
     text: str

@@ -1,6 +1,10 @@
-"""Follows a node's heartbeats through the cluster: the relay path of one heartbeat, and why no newer one arrived.
+"""Explains, for the debugger's `why` command, how a gossip heartbeat reached a node and why no newer one arrived.
 
-A turn is one node's handling of one input. The subject is the node whose heartbeat it is.
+The results are claims: the checkable lines of an answer. Terms:
+- *Subject*: the node that produced the heartbeat.
+- *Generation*: a number that identifies one start of the subject's process. Heartbeats are ordered by the pair
+  (generation, heartbeat number).
+- *Turn*: one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ from cluster.telemetry.turns import Turn
 
 
 def heartbeat_in(turn: Turn, subject: NodeId) -> tuple[int, int] | None:
-    """Return the (generation, heartbeat) to which a turn advanced its node's record of `subject`, if it did."""
+    """Return the subject's new (generation, heartbeat) if this turn learned or produced one, else None."""
     for update in reports_of(turn, GossipUpdate):
         for node, generation, heartbeat in update.heartbeats:
             if node == subject:
@@ -28,7 +32,7 @@ def heartbeat_in(turn: Turn, subject: NodeId) -> tuple[int, int] | None:
 
 
 def relay_path(trace: RunTrace, arrival: Turn, subject: NodeId) -> Iterator[Claim]:
-    """Follow the heartbeat that arrived in a turn back to the subject, one claim for each hop."""
+    """Follow the heartbeat received in the turn `arrival` back to the subject. Yield one claim for each hop."""
     version = heartbeat_in(arrival, subject)
     assert version is not None, "the turn advanced the subject's heartbeat"
     turn = arrival
@@ -45,7 +49,11 @@ def relay_path(trace: RunTrace, arrival: Turn, subject: NodeId) -> Iterator[Clai
 
 
 def why_no_newer_heartbeat(trace: RunTrace, node: NodeId, subject: NodeId, since: int, until: int) -> list[Claim]:
-    """Explain why `node` has no newer heartbeat of `subject` at step `until`. Step `since` produced its last one."""
+    """Explain why `node` has no newer heartbeat of `subject` at step `until`.
+
+    The search for lost messages and faults begins at step `since`, such as the step at which the subject produced the
+    last heartbeat that `node` received.
+    """
     views = {each: endpoints_at(trace, each, until) for each in sorted_by_number(trace.nodes)}
     versions = {
         each: (view[subject].generation, view[subject].heartbeat) for each, view in views.items() if subject in view

@@ -1,4 +1,4 @@
-"""Finds what kept a heartbeat, a key or a rumor from reaching a node: lost or delayed gossip, and faults."""
+"""Finds, for `why` answers, what kept a heartbeat, key or rumor from a node: lost or delayed gossip, and faults."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def find_obstacles(
     until: int,
     receivers: Collection[NodeId] = (),
 ) -> list[Claim]:
-    """List what hindered the gossip of `nodes` between two steps.
+    """List what hindered gossip to and from `nodes` between steps `since` and `until`.
 
     A node is *informed* once it has the heartbeat, key or rumor in question. The result lists:
     - Gossip lost between an informed node and an uninformed one of `receivers` (by default, `nodes`). Both directions
@@ -59,6 +59,7 @@ def find_obstacles(
 
 
 def _could_inform(sent: SentMessage, is_informed: IsInformed, receivers: Collection[NodeId]) -> bool:
+    """Check whether `sent` is gossip between an informed node and an uninformed one of `receivers`."""
     uninformed = [node for node in (sent.sender, sent.receiver) if not is_informed(node, sent.step)]
     return sent.kind == GOSSIP and len(uninformed) == 1 and uninformed[0] in receivers
 

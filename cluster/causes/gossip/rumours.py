@@ -114,7 +114,7 @@ def _had_own_fault(trace: RunTrace, rumour: _Rumour, node: NodeId) -> bool:
 
 
 def _why_at(trace: RunTrace, rumour: _Rumour, node: NodeId, step: int) -> list[Claim]:
-    """Explain how and when the rumor reached `node`, or why it has not by `step`."""
+    """Explain how and when the rumor reached `node`, or why it has not arrived by `step`."""
     infection = rumour.infections[node][0] if node in rumour.infections else None
     until = step if infection is None else infection.step
     answer = gap_claims(trace, (node,), _known_since(rumour), until)

@@ -1,4 +1,9 @@
-"""Reconstructs a node's gossip state at a step from the updates in its turns (one turn per input that it handled)."""
+"""Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
+
+A turn is one node's handling of one input, and its *reports* are the records that the protocols attached to it. A state
+report (an *update*) is either a complete snapshot or a set of changes. An *endpoint* is what one node knows about one
+node, possibly itself: the heartbeat and the keys.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +84,7 @@ def endpoints_at(trace: RunTrace, node: NodeId, step: int) -> dict[NodeId, Endpo
 
 
 def endpoint_view(step: int, node: NodeId, endpoint: EndpointSnapshot) -> EndpointView:
-    """Return the claim that `node` holds this state."""
+    """Build the claim that `node` holds the state `endpoint` after `step`."""
     keys = tuple([(entry.key, entry.value) for entry in endpoint.keys if not entry.deleted])
     tombstones = tuple([entry.key for entry in endpoint.keys if entry.deleted])
     return EndpointView(
@@ -104,7 +109,7 @@ def settings_applied(turns: Iterable[Turn]) -> list[Claim]:
 
 
 def unavailable_state(trace: RunTrace, node: NodeId, step: int) -> Listing:
-    """Say why `show` has no state to list for a node."""
+    """Build the output of `show` for a node without a known state: it is down, untraced or not yet started."""
     if trace.process_state(node, step) == "down":
         return Listing([f"{node} is down"])
     gaps = gap_claims(trace, (node,), 0, step)

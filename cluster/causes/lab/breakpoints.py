@@ -24,7 +24,7 @@ def can_break_on(pattern: Pattern) -> bool:
 
 
 def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
-    """Parse breakpoint patterns. Raise `UsageError`."""
+    """Parse breakpoint patterns, such as `RequestVote from n4`. Raise `UsageError` if one is invalid."""
     patterns = []
     for text in texts:
         line = WordReader(text, split(text, signs=False))

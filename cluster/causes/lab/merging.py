@@ -88,7 +88,9 @@ class TraceMerger:
     # ---- input --------------------------------------------------------------------------------------------------
 
     def add_reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
-        """Queue a batch of reports that follows `missed` dropped ones. Raise `ProtocolError` if it is malformed.
+        """Queue an encoded batch of reports from `node`. Raise `ProtocolError` if `body` is malformed.
+
+        `missed` is the number of reports that were dropped before this batch.
 
         The supervisor adds its own drops to the next batch of any node, so a drop interrupts the trace of every node.
         """

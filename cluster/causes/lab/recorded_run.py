@@ -36,7 +36,11 @@ class RecordedViolation(msgspec.Struct, frozen=True):
 
 
 class RecordedRun:
-    """A `DebuggableRun`. Feed it with `add_reports`, `add_event` and `settle`, as for `TraceMerger`."""
+    """A recorded or live lab run, as a `DebuggableRun`.
+
+    Queue the nodes' trace reports with `add_reports` and the lab's events with `add_event`. `settle` then orders them
+    by time and appends them to `trace`.
+    """
 
     name = "a"
     parent = ""

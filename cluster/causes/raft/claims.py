@@ -1,4 +1,8 @@
-"""The claims about Raft: node states, elections and log entries. Each is one checkable line of a `why` answer."""
+"""The claims about Raft: node states, elections and log entries. Each is one checkable line of a `why` answer.
+
+An entry is *synced* once it is durable on a node's disk. Fields named `message` hold a message id or summary, and
+section numbers (§) refer to the Raft paper.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +64,11 @@ class RaftEffects(Effects, frozen=True):
 
 
 class VoterSet(msgspec.Struct, frozen=True):
-    """A set of voters, those that synced an entry to disk, and those for which the trace cannot tell."""
+    """A set of voters and how far one entry is replicated among them.
+
+    `synced` are the voters that have the entry on disk, `unknown` those for which the trace lacks that information,
+    and `needed` is the size of a majority.
+    """
 
     voters: tuple[NodeId, ...]
     synced: tuple[NodeId, ...]
@@ -141,7 +149,7 @@ class NonVoter(Claim, frozen=True):
 
 
 class PeerSilent(Claim, frozen=True):
-    """`node` received `message` from `peer`, and then no Raft message from it for `silent_us`, up to step `until`.
+    """`node` received `message` from `peer`, then no further Raft message for `silent_us`, up to step `until`.
 
     `losses` and `pending` list the messages between the two nodes, in both directions, that did not arrive by then.
     """

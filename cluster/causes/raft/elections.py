@@ -1,4 +1,7 @@
-"""Finds the causes of Raft's elections, step-downs and responses. A turn is one node's handling of one input."""
+"""Explains, for the debugger's `why`, why a Raft node timed out, won an election, stepped down or sent a response.
+
+A turn is one node's handling of one input. The results are earlier turns, or claims (the lines of an answer).
+"""
 
 from __future__ import annotations
 

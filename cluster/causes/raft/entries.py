@@ -1,9 +1,10 @@
-"""The nodes' logs as the trace shows them: which entry each node held at each index, and which voters had synced it.
+"""Looks up, for `why commit`, which entry each node held at a log index and which voters had synced that entry.
 
 An index can hold several entries over time, so an entry is identified by index and term. Term 0 means that the trace
 does not show the term, for example because the entry was appended before tracing began.
 
 A turn is one node's handling of one input. An entry is *synced* once it is durable on the node's disk.
+A *configuration* is the Raft membership, which determines the voters. A *gap* is a period missing from a node's trace.
 """
 
 from __future__ import annotations
@@ -97,7 +98,10 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
 
 
 def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderConfiguration | None:
-    """Return the last configuration of the newest leader whose term `node` has reached, or None if it is unknown."""
+    """Return the last configuration reported by a leader whose term is not above that of `node` at step `until`.
+
+    Return None if there is none, or if a gap may hide a newer one.
+    """
     term = trace.int_value(node, "term", until)
     reports = [
         (turn, report)

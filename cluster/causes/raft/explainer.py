@@ -1,4 +1,4 @@
-"""Connects the Raft explanations to the debugger."""
+"""Connects Raft to the debugger: its messages and events, `why commit 21`, `why rejected` and `show n1 log`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Reconstructs the term of every log entry of every node from a trace. Term 0 means that the term is unknown."""
+"""Reconstructs each node's Raft log from a trace, so that the debugger can look up an entry's term at any step.
+
+Only terms are tracked, not contents, and term 0 means unknown. A turn is one node's handling of one input.
+"""
 
 from __future__ import annotations
 

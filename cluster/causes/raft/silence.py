@@ -1,4 +1,7 @@
-"""Explains why a Raft node received nothing from a leader, a follower or the voters: lost messages and faults."""
+"""Explains why a Raft node received nothing from a leader, a follower or the voters: lost messages and faults.
+
+The results are claims, the lines of the debugger's `why` answer. A turn is one node's handling of one input.
+"""
 
 from __future__ import annotations
 
@@ -42,9 +45,10 @@ def why_nothing_received(trace: RunTrace, node: NodeId, other: NodeId, since: Tu
 
 
 def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
-    """List the peers that had been silent for a long time at a leader's turn `until`, and the fate of their messages.
+    """List the peers from which a leader had received nothing for a long time, and what happened to the messages.
 
-    `elected` is the turn in which it became leader, or the gap that hides that turn.
+    `until` is the leader's turn at which the silence is measured. `elected` is the turn in which it became leader, or
+    the gap in the trace that hides that turn.
     """
     leader = until.node
     gap = trace.gap(leader, 0, until.step)

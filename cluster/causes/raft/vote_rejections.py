@@ -1,4 +1,7 @@
-"""Explains a rejected vote: the rule that applied, and the input that last changed the state that the rule reads."""
+"""Answers the debugger's `why rejected`: which rule made a node reject a vote request, and why the rule applied.
+
+For example, if the node had already voted, the answer includes the input on which it cast that earlier vote.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
 """Key handling for the debugger: navigation, causes and effects, and branches.
 
+The screen shows a sequence diagram of a run. A step is one numbered event, a fold is a row of collapsed routine
+messages, and a branch is an alternative continuation of a simulated run.
+
 Invariants:
 - Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
 - A key that has no effect shows the reason below the diagram until the next key, so notices never pile up or
@@ -53,7 +56,7 @@ class CommandDestination(Protocol):
 
 
 class DebuggedRun(Protocol):
-    """The run that the controller drives (see `tui.modes.debugger.run`)."""
+    """The run that the controller drives. `run.DebugRun` documents the methods."""
 
     view: DebugView
     changed: Callable[[DebugView], None]  # called after every change of `view`
@@ -178,7 +181,7 @@ class DebuggerController(Controller):
         self.ask(line, read=True)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Clear the filter on entering and leaving the timeline, where it is a search pattern."""
+        """Clear the filter on entering or leaving the timeline: only there is the filter a search pattern."""
         if ui.filter and ui.screen != before.screen and "time" in (before.screen, ui.screen):
             return replace(ui, filter="")
         return ui

@@ -230,6 +230,7 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
+    """Return the key scopes that are active: the lab's in the timeline tab, the branch keys in `faultline debug`."""
     if ui.of(DebuggerState).is_timeline_tab:
         return SHELL_SCOPES | {"debugger", "cluster"}
     return (SHELL_SCOPES - {"tabs"}) | {"debugger", "branches"}

@@ -1,7 +1,8 @@
-"""The runs behind the dashboard's timeline tab: the message trace of the running lab, or of a recording.
+"""Supplies the data for the dashboard's timeline tab: the message trace of the running lab, or of a recording.
 
-The trace is passive. It never freezes the lab, and it passes lab commands to the dashboard, which applies its usual
-checks.
+The nodes send trace reports, which are merged here into numbered steps and drawn as a diagram. Unlike
+`faultline debug --live`, the tab never freezes the lab. It passes lab commands, such as faults, to the dashboard,
+which validates them as usual.
 """
 
 from __future__ import annotations
@@ -79,7 +80,7 @@ class LabTimeline(DebugRun):
         self.view = replace(self.view, is_live=True)
 
     def restart(self) -> None:
-        """Start a new trace with the next report. A suspended dashboard receives neither events nor messages."""
+        """Start a new trace with the next report, because the dashboard missed reports while it was suspended."""
         self._last_report_us = None
 
     @property

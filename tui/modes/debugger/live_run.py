@@ -33,7 +33,7 @@ _RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug
 
 
 class LiveDebugRun:
-    """The counterpart of `DebugRun` for a live cluster."""
+    """Executes debugger commands on a live cluster. Calls `changed(view)` after every change, as `DebugRun` does."""
 
     def __init__(self, debugger: LiveDebugger) -> None:
         self._debugger = debugger
@@ -87,7 +87,8 @@ class LiveDebugRun:
 
         Queries apply to `step`. Commands that change the cluster apply to its latest step.
 
-        Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written, or when the lab is gone.
+        Raise `UsageError` for an invalid command, and `EnvironmentFailed` if a file cannot be written or the lab has
+        stopped.
         """
         command = debug_commands.parse_command(line, PROTOCOLS)
         debugger = self._debugger

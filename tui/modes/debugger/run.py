@@ -96,7 +96,7 @@ class DebugRun:
     async def ask(self, line: str, step: int) -> Destination | None:
         """Run a command at `step` and return the position to select, if any.
 
-        Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
+        Raise `UsageError` for an invalid command, and `EnvironmentFailed` for a file that cannot be written.
         """
         command = debug_commands.parse_command(line, PROTOCOLS)
         self._update_view(busy=line, is_cancelable=isinstance(command, debug_commands.Blame))

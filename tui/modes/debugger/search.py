@@ -1,4 +1,4 @@
-"""Search in the debugger (`/`, `n`, `N`). Without a pattern, the keys jump between elections and faults.
+"""Handles the debugger's search keys (`/`, `n`, `N`). Without a pattern, they jump between elections and faults.
 
 A jump to a match that the simulation has not reached yet is queued and made when the match appears. Any other key
 cancels the queued jumps.

@@ -1,10 +1,10 @@
-"""The UI state of the debugger mode."""
+"""The UI state of the debugger screen: the selected row of its sequence diagram, and the display options."""
 
 from __future__ import annotations
 
 from tui.state import ModeState
 
-# Values of `DebuggerState.source` when the debugger screen is a tab of a lab or a replay.
+# The values of `DebuggerState.source` for which the screen is the dashboard's timeline tab, not `faultline debug`.
 TIMELINE_TABS = ("lab", "replay")
 
 
@@ -12,16 +12,24 @@ class DebuggerState(ModeState, frozen=True):
     """The selection and display options of the debugger screen.
 
     Attributes:
-        row: Index among the visible rows.
-        message: Number of the selected message in that row; 0 selects the most significant one.
+        row: Index of the selected row among the visible rows.
+        message: Id of the selected message in that row. With 0, the message with the largest effect on its receiver
+            is selected: a role change first, then a log truncation, then any other effect.
         opened: The expanded folds (rows of collapsed routine messages), each identified by its first step.
-        reason: Selected line of the WHY pane.
-        hit: Position among the `hits` search results, from 1; 0 if the selection is not a search result.
-        compares: Whether two branches are shown side by side.
+        reason: Index of the selected entry in the WHY pane, which lists causes or command output.
+        hit: Position of the selected search match, from 1; 0 if the selection is not a match.
+        hits: Total number of search matches.
+        compares: Whether two branches (alternative continuations of the run) are shown side by side.
         step: The selected step if it has no row of its own; 0 if the row determines the step.
         notice: Why the last key had no effect.
-        by_side: Whether columns are sorted by partition side.
-        voters: Whether only voters are shown; None decides by cluster size.
+        by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
+        voters: Whether only Raft voters have a column; None decides by cluster size.
+        source: The kind of run that is shown:
+            - "": a simulated run in `faultline debug`.
+            - "living": a live cluster in `faultline debug --live`.
+            - "recorded": a recording in `faultline debug`.
+            - "lab": the running lab, in the dashboard's timeline tab.
+            - "replay": a recording that the dashboard replays, in the timeline tab.
     """
 
     row: int = 0
@@ -35,14 +43,14 @@ class DebuggerState(ModeState, frozen=True):
     notice: str = ""
     by_side: bool = False
     voters: bool | None = None
-    source: str = ""  # "living" | "recorded" | one of TIMELINE_TABS; "" for a simulated run
+    source: str = ""
 
     @property
     def is_timeline_tab(self) -> bool:
-        """Whether the debugger screen is a tab of a lab or a replay."""
+        """Whether the screen is the dashboard's timeline tab, and not the standalone debugger."""
         return self.source in TIMELINE_TABS
 
     @property
     def found(self) -> str:
-        """Describe the position among the search results: "2 of 17"."""
+        """The position among the search matches as text, such as "2 of 17", or "" if no match is selected."""
         return f"{self.hit} of {self.hits}" if self.hit else ""

@@ -30,7 +30,7 @@ from tui.modes.lab.mode import LabMode
 from tui.shell import reducer as r
 from tui.shell.controller import Context
 
-# An observer cannot turn tracing on, and waits this long to find out whether it is on.
+# A read-only client (an observer) cannot turn tracing on, and waits this long to find out whether it is on.
 OBSERVER_WAIT_S = 1.0
 # How long a question waits for the first traced steps before it is asked anyway.
 FIRST_STEPS_WAIT_S = 3.0
@@ -143,7 +143,7 @@ class TimelineTab:
 
     @property
     def is_selection_held(self) -> bool:
-        """Whether the selection lags behind the lab only because it was held, and not because the user moved it."""
+        """Whether the selection stopped following the newest row only because of command output or a zoomed pane."""
         state = selection.debugger_state(self._store.ui)
         return self._held_selection == (state.row, state.step)
 

@@ -1,5 +1,6 @@
 """The data that the debugger screen renders: the branches of a run and the output of the last command.
 
+A branch is the original run or an alternative continuation of it, for example with one message dropped.
 Views are immutable, except for the traces that they refer to, which are append-only.
 """
 
@@ -27,6 +28,7 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
         steps: Number of steps run so far.
         at_us: Returns the time of a step.
         over: Whether the branch has run to its end.
+        parent: Name of the branch from which this one forked; "" for the original run.
         fork_step: The step of `parent` after which this branch diverges.
         fork_command: The command that created this branch.
         violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
@@ -52,12 +54,12 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
 
     Attributes:
         source: Description of the run, for the title bar.
-        branches: The branches.
+        branches: All branches of the run, oldest first.
         current_name: Name of the current branch.
-        command: The last command.
-        answer: Its output.
+        command: The command whose output is shown, or "".
+        answer: The output lines of `command`.
         reasons: The same output as steps to jump to, if it lists any.
-        busy: The command that is running.
+        busy: The text of the command that is running, or "".
     """
 
     source: str = ""

@@ -23,7 +23,10 @@ def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | N
 
 @lru_cache(maxsize=4)
 def align_rows(left: Branch, right: Branch, opened: selection.Opened) -> tuple[Line, ...]:
-    """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted."""
+    """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted.
+
+    A row without a counterpart is paired with None. `opened` identifies the collapsed rows that the user has expanded.
+    """
     left_rows = list(selection.expand_folds(left, opened))
     right_rows = list(selection.expand_folds(right, opened))
     pairs: list[Line] = []

@@ -1,4 +1,4 @@
-"""A cell buffer for drawing the lifelines and arrows of one diagram line."""
+"""A cell buffer for drawing one line of the debugger's sequence diagram: arrows, and each node's vertical lifeline."""
 
 from __future__ import annotations
 

@@ -89,7 +89,7 @@ def row_at(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
 def render_comparison_side(
     view: DebugView, ui: UiState, branches: tuple[Branch, Branch], side: int, width: int, height: int
 ) -> list[Row]:
-    """Render branch `side` of a comparison, aligned with the other branch."""
+    """Render the older (`side` 0) or newer (`side` 1) of two compared branches, aligned with the other one."""
     branch = branches[side]
     row = selection.row(view, ui)
     if row is None:

@@ -1,4 +1,4 @@
-"""Column positions and lifelines for the nodes in the sequence diagram.
+"""Computes each node's column, heading and lifeline (its vertical line) in the debugger's sequence diagram.
 
 State is never shown by colour alone: a leader's lifeline is thick and a candidate's is dashed.
 """
@@ -26,7 +26,7 @@ _NARROW = 90
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):
-    """A node's display state (a key of `SHAPES`) and term at one step."""
+    """A node's term and display state at one step. The state is a role, or "stale", "paused", "dead" or "starting"."""
 
     state: str
     term: int
@@ -38,7 +38,7 @@ class NodeAtStep(msgspec.Struct, frozen=True):
 
 
 class PartitionSides(msgspec.Struct, frozen=True):
-    """The sides of a partition that is active from step `began` up to, but not including, step `ended`."""
+    """The sides (groups of connected nodes) of a partition, active from step `began` until just before `ended`."""
 
     began: int
     ended: int

@@ -52,7 +52,7 @@ def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reaso
 
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """Return the entry in the selected fold that led to a later row, or None.
+    """Find a message inside the selected fold that caused a later row. Return its entry in that row's chain, or None.
 
     Only the first later row with a cause in the fold is considered, and its latest such cause is returned.
     """

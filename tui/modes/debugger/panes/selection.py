@@ -22,7 +22,7 @@ from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
-Opened = tuple[int, ...]
+Opened = tuple[int, ...]  # the first step of each expanded fold
 
 
 class RowIndex(msgspec.Struct, frozen=True, eq=False):

@@ -1,5 +1,7 @@
 """Selects the nodes that get a column in the debugger's diagram, and sorts them by number or by partition side.
 
+A side is a group of nodes that a network partition leaves connected. A voter is a Raft member that votes in elections.
+
 Invariants:
 - Nodes involved in the selected row are shown.
 - Columns never move during a partition. Sorting by side uses the latest partition that began at or before the selected

@@ -1,4 +1,4 @@
-"""The title bar: the run, the selected step and the current branch."""
+"""The debugger's title bar: the name of the run, the selected step and the current branch."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, width_of
 from tui.widgets.tabs import tab_spans
 
-# Beside the tabs, the program name and the node count are shown from this width.
+# In the timeline tab, the minimum width at which the program name and the node count are shown.
 _NAME_FROM = 140
 
 
