@@ -1,10 +1,11 @@
 """The demo controller: steps through the presentation and manages its runs.
 
 A demo presents the incidents on its agenda in turn. Each incident has five steps: question, broken run, fixes, fixed
-run and lesson. A side is one of the two runs: "broken", or "canonical" for the fixed variant. These are also the names
-of the steps that show them.
+run and lesson. A side is one of the two runs: "broken", or "canonical" for the fixed variant. The steps that show the
+runs have the same two names. A recording is a stored pair of runs that can be replayed instead of live runs.
 
-Each switch to an incident or a recording is a numbered `request`. Background work for an outdated request is skipped.
+Each switch to an incident or a recording gets a number, called `request`. Background work is skipped if a later switch
+has happened since it was scheduled.
 
 Invariants:
 - Both runs are set up while the question is shown. A run's workload starts when the presenter reaches its step.

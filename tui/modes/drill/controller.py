@@ -1,6 +1,7 @@
 """The drill controller: handles keys on the on-call console, in its dialogs and in the debrief.
 
-A drill runs the service's workload repeatedly, and each run is a batch. The console shows one batch's log at a time.
+In a drill, a trainee is paged and must diagnose and mitigate an incident. The drill runs the service's workload
+repeatedly, and each run is a batch. The console shows one batch's log at a time. The debrief is the final review.
 
 Invariants:
 - Every action is submitted as a text command, so keys, the `:` prompt and scripts share one grammar.
@@ -124,7 +125,7 @@ class DrillController(Controller):
         return selected_text(self._view, self._store.ui)
 
     def title(self) -> str:
-        """Return a title that reveals nothing that the trainee has to find out."""
+        """Return the terminal title. It must not reveal the incident, which the trainee has to identify."""
         return f"{APP_NAME} drill"
 
     def quit_notice(self) -> QuitNotice:

@@ -1,4 +1,7 @@
-"""Builds the data for the debrief, the review screen after a drill, from the drill's log, score and batch results."""
+"""Builds the data for the debrief, the review screen after a drill, from the drill's log, score and batch results.
+
+A batch is one run of the service's workload.
+"""
 
 from __future__ import annotations
 

@@ -3,8 +3,8 @@
 The drill logic is in `scenarios.drill`, which the plain-text `faultline drill --lines` also uses. A drill runs the
 service's workload repeatedly, and each run is a batch.
 
-Logs and metrics come from what the batches actually recorded, never from the `Plan`, which determines the faults in
-advance.
+The logs and metrics in a view come from what the batches actually recorded. They never come from the `Plan`, which is
+the drill's hidden schedule of batches and faults.
 """
 
 from __future__ import annotations
@@ -44,6 +44,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     """The parameters of a drill.
 
     Attributes:
+        level: The difficulty, from 1 (easiest) to 3.
         batches: The maximum number of batches; 0 uses the level's default.
         scale: The time scale, which multiplies all durations.
         backends: The URLs of external servers, by backend name.
@@ -205,7 +206,7 @@ class DrillRun:
     def write_post_mortem(self) -> str:
         """Write the post-mortem to the current directory and return the file name.
 
-        Raises `OSError` on failure, including when the file exists, because the user may have edited it.
+        Raise `OSError` if the write fails or the file exists. An existing file is kept, as the user may have edited it.
         """
         assert self.last_saved is not None, "the debrief is shown only after a completed drill"
         stamp = time.strftime("%Y%m%d-%H%M", time.localtime(self.last_saved.at_s))

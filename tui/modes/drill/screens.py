@@ -82,7 +82,7 @@ class ConsoleScreen(ModeScreen):
         return (*label, *back) if width_of((*label, *back)) <= room else label
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """On a small terminal, keep the alerts visible beside the focused pane, or pair them with the log."""
+        """Return the panes shown with the focused pane on a small terminal: the alerts, or for the alerts, the log."""
         if self._dialog:
             return ()
         return ("log",) if chosen == "alerts" else ("alerts",)

@@ -19,10 +19,10 @@ class DrillState(ModeState, frozen=True):
         dialog_index: The selected line of the dialog.
         dialog_value: In the mitigate dialog, the selected value of the setting on that line.
         log_index: The selected log line; -1 for the newest.
-        selected_name: The selected metric, process or change.
-        batch: The number of the displayed batch; 0 for the newest.
+        selected_name: The selected metric, process or change log entry.
+        batch: The number of the displayed batch (one run of the workload); 0 for the newest.
         process_filter: The process by which the log is filtered.
-        previous_pane: The pane that was focused before the dialog opened.
+        previous_pane: The 1-based number of the pane that was focused before the dialog opened.
         disabled_actions: The names of the key actions that currently have no effect.
     """
 

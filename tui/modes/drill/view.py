@@ -74,13 +74,19 @@ class ServiceSetting(msgspec.Struct, frozen=True):
 
 
 class DebriefedBatch(msgspec.Struct, frozen=True):
-    """A batch in the debrief timeline, with its injected faults and the letters of the trainee's actions."""
+    """A batch in the debrief timeline, with its injected faults and the trainee's actions.
+
+    Attributes:
+        action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
+            `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks the first page.
+        served: Fraction of the expected requests that were served.
+    """
 
     number: int
     state: BatchState
     violations: int
     faults: tuple[str, ...] = ()
-    action_letters: str = ""  # one letter per kind of action
+    action_letters: str = ""
     served: float = 1.0
 
 
@@ -98,7 +104,8 @@ class Mitigation(msgspec.Struct, frozen=True):
 
     Attributes:
         result: The result, such as "7 → 0 violations".
-        helped: None if the change made no difference or its effect is unknown.
+        helped: True if the change reduced customer impact, and False if it made things worse. None if it made no
+            difference or its effect is unknown.
     """
 
     setting: str
@@ -123,13 +130,16 @@ class Debrief(msgspec.Struct, frozen=True):
     Attributes:
         total: Score out of 100.
         unscored_reason: Why the drill was not scored; "" if it was.
+        parts: The components of the score.
+        events: The timeline of pages, actions, batches and releases, as (seconds since the start, text).
         root_cause: The actual root cause.
         ruled_out_by: The evidence against the submitted diagnosis.
         key_signal: The observation that identifies the root cause.
+        evidence: A description of the log files that the trainee pinned, and of those that show the root cause.
         remediation: Outstanding customer remediation.
         action_items: The action items for the post-mortem.
         setting_effects: The measured effect of each setting on its own.
-        unmitigated_violations: The violations with none of these settings changed.
+        unmitigated_violations: The measured violation count without any mitigation.
         minimal_fix: The minimal fix; empty if it was not measured.
         measured_locally: Whether the effects were measured on this host.
         measurable: Whether the effects can be measured. False for the drill on the Raft lab, where the right
@@ -173,6 +183,7 @@ class DrillView(ModeView, frozen=True):
 
     Attributes:
         objective: The service objective.
+        level: The difficulty, from 1 (easiest) to 3.
         batch_interval_s: Interval between batch starts.
         next_batch_in_s: Time until the next batch, while none is running.
         older_batch: The older batch whose log has been loaded.
@@ -184,6 +195,7 @@ class DrillView(ModeView, frozen=True):
         root_causes: The candidate root causes.
         summary: The trainee's summary.
         pinned: The log files pinned as evidence.
+        changes: The service's change log: releases and the trainee's own changes.
         resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
         needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.
         is_comparing: Whether that comparison batch is running.
@@ -241,6 +253,7 @@ class DrillView(ModeView, frozen=True):
         return written[-1] if written else next(reversed(self.batches), None)
 
     def urgent_parts(self) -> tuple[object, ...]:
+        """Return the parts whose changes are painted immediately, even with reduced motion."""
         return len(self.batches), self.pages, self.acknowledged_s, self.changes, self.debrief
 
 

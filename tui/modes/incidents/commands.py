@@ -75,7 +75,8 @@ def completions(view: IncidentView, side: str, text: str) -> list[str]:
 def _complete_response_fault(view: IncidentView, side: str, words: list[str]) -> tuple[str, ...]:
     """Return the candidates for the word after `words` in `drop-response A > B` or `hold-response A > B 800ms`.
 
-    These faults work only on a link that has an RPC proxy, so only the ends of such links are offered.
+    These faults drop or delay RPC responses. They need an RPC proxy on the link, so only the ends of proxied links are
+    offered.
     """
     description = _run_description(view, side)
     run = view.runs.get(side)

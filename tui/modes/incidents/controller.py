@@ -1,7 +1,7 @@
 """The controller of the incident screens: handles keys and commands in the catalog and on the run screen.
 
-A side is a variant of the selected incident: "broken", or "canonical" for the fixed one. `IncidentRuns` does the
-loading and running.
+A side is a variant of the selected incident: "broken", or "canonical" for the fixed one. In a manual run, the run
+freezes before each planned fault and the user chooses what to inject. `IncidentRuns` loads and starts the runs.
 
 Invariants:
 - A command is not reported as done until the run responds.
@@ -234,7 +234,7 @@ class IncidentController(Controller):
             self._move_selection("process", view.processes(self._state.side), by)
 
     def scroll(self, lines: int) -> None:
-        """Scroll the details or a zoomed table. Their offset counts from the top."""
+        """Scroll the details pane or a zoomed table by `lines`. The scroll offset of both counts from the top."""
         if self._store.ui.screen == "run":
             self._scroll_table(-lines)
         else:

@@ -1,4 +1,4 @@
-"""The text that the copy key puts on the clipboard on the incident screens. Unlike a pane, it is never truncated."""
+"""Provides the text that the copy key puts on the clipboard on the incident screens. The text is never truncated."""
 
 from __future__ import annotations
 

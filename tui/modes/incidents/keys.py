@@ -28,7 +28,7 @@ _FOOTER_GROUPS = (
     },
     GENERAL_KEYS,
 )
-# Actions that the footer shows only while no run is in progress, and only while one is.
+# The footer shows `IDLE_ACTIONS` only while no run is in progress, and `RUNNING_ACTIONS` only during a run.
 IDLE_ACTIONS = frozenset({"run-broken", "run-fixed", "run-both", "run-manual", "records"})
 RUNNING_ACTIONS = frozenset({"stop-run", "act-pause", "act-crash", "act-restart", "act-heal", "write", "act-command"})
 

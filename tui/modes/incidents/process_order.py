@@ -35,6 +35,6 @@ def _name_and_number(name: str) -> tuple[str, int]:
 
 
 def _processes_in_target(target: str) -> list[str]:
-    """Return the processes that a target singles out: the smaller side of a partition, or none for an even split."""
+    """Return the processes that a fault's target names. For a partition, return the smaller side, or none if equal."""
     sides = sorted((re.findall(r"[a-z0-9]+", side) for side in target.split("|")), key=len)
     return [] if len(sides) > 1 and len(sides[0]) == len(sides[1]) else sides[0]

@@ -1,7 +1,7 @@
 """Pure functions that update the UI state of the incidents mode when the user selects something or the view changes.
 
 A side is a variant of the incident: "broken", or "canonical" for the fixed one. Panes 1 and 2 of the run screen show
-the two sides. A selection that no longer exists moves to one that does.
+the two sides. If the selected item no longer exists, the selection moves to an existing item.
 """
 
 from __future__ import annotations
@@ -77,8 +77,8 @@ def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is
 
     The selection can also move automatically:
     - When a run starts, it moves to a live setting, so that the user can change it during the run.
-    - When a run ends, it moves to a setting of the minimal fix that the run lacked. It stays on a setting that the
-      user changed, unless that setting belongs to a fix that is still incomplete.
+    - When a run ends, it moves to a setting of the minimal fix that the run lacked. Exception: it stays on a setting
+      that the user changed, unless that setting belongs to a fix that is still incomplete.
     """
     run_starts = view.busy and not state.busy
     run_ends = state.busy and not view.busy

@@ -1,6 +1,7 @@
 """Loads, starts, controls and stops the dashboard's incident runs, and publishes their state as `IncidentView`s.
 
-A slug is an incident's name. A side is one of its two variants: "broken", or "canonical" for the fixed one.
+A slug is an incident's name. A side is one of its two variants: "broken", or "canonical" for the fixed one. A pair is a
+broken run and a fixed run with the same seed. The time scale multiplies all of a run's timers (see `time_scale`).
 
 Invariants:
 - Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
@@ -159,7 +160,7 @@ class IncidentRuns:
         await self.load_stored_runs(slug)
 
     async def load_stored_runs(self, slug: str) -> None:
-        """Read the latest stored runs of `slug` if it is still selected. Runs of this session take precedence."""
+        """Read the latest stored runs of `slug` if it is still selected. Runs started by this dashboard are kept."""
         async with self._load_lock:
             if slug != self.view.slug or slug == self._loaded_slug:
                 return
@@ -242,7 +243,7 @@ class IncidentRuns:
             manual: Freeze before each planned fault and ask the user what to inject.
             hold_workload: Start the processes, but hold each side's workload until `start_workload`. The demo uses
                 this option, so the time scale is at least the one in the spec's [demo] section.
-            without: Omits "faults" or "workload".
+            without: The parts of the incident to leave out of the run: "faults", "workload" or both.
         """
         requested = [side for side in SIDES if side in sides]
         if self.view.running_view is not None and self.view.running_view.is_shutting_down:

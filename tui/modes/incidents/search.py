@@ -18,7 +18,7 @@ _MATCHES_SHOWN = 3  # matches to name; the rest are counted
 
 
 class IncidentSearch:
-    """The search prompt. `go_to(slug)` moves the catalog's cursor."""
+    """The search prompt. It calls `go_to(slug)` to move the catalog's cursor to the matching incident."""
 
     def __init__(self, store: Store, go_to: Callable[[str], None]) -> None:
         self._store = store

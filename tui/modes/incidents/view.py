@@ -7,6 +7,8 @@ Terms:
 - A side is a variant of the incident, shown beside the other one: "broken", or "canonical" for the fixed variant.
 - In a manual run, the run freezes before each planned fault and the user decides what to inject.
 - A session is one start of the dashboard. Runs from earlier sessions are loaded from disk.
+- A pair is a broken run and a fixed run that are comparable, which requires the same seed.
+- The minimal fix is the smallest set of setting changes that fixes the incident.
 """
 
 from __future__ import annotations
@@ -80,10 +82,10 @@ class SettingInfo(msgspec.Struct, frozen=True):
         return self.broken if side == "broken" else self.fixed
 
     def values_after(self, current: str, tried: str = "") -> tuple[str, ...]:
-        """Return all values in the order in which `t` cycles through them, starting after `current`.
+        """Return all values in the order in which the `t` key cycles through them, starting after `current`.
 
-        The cycle is ordered so that one key press tries the fix: the fixed value directly follows `tried`, the value
-        of the previous run. If `tried` is empty or is the fixed value itself, the fixed value follows the broken one.
+        `tried` is the value that the previous run used. The fixed value directly follows it in the cycle, so that one
+        key press selects the fix. If `tried` is empty or is the fixed value, the fixed value follows the broken value.
         """
         first = (tried,) if tried in self.values and tried != self.fixed else (self.broken,)
         values = tuple(dict.fromkeys((*first, self.fixed, *self.values)))
@@ -331,7 +333,8 @@ class IncidentView(ModeView, frozen=True):
     def manual_partial_fix(self, side: str, setting_name: str) -> dict[str, str]:
         """Return the settings of the minimal fix that were applied during a side's finished manual run.
 
-        They carry over to the next run when the user changes another setting of the fix, `setting_name`.
+        The user is about to change `setting_name`. If it also belongs to the fix, the returned settings carry over to
+        the next run.
         """
         run = self.runs.get(side)
         minimal_fix = (
@@ -382,6 +385,7 @@ class IncidentView(ModeView, frozen=True):
         return self.incident.settings if self.incident is not None else ()
 
     def urgent_parts(self) -> tuple[object, ...]:
+        """Return the parts whose changes are painted immediately, even with reduced motion."""
         runs = tuple((side, tuple(run.processes)) for side, run in self.runs.items())
         return self.incident, runs, self.differences is None
 

@@ -1,6 +1,7 @@
-"""Connectivity and timing facts derived from the cluster view: partition sides, faulty links and report ages.
+"""Helpers for the lab panes that derive connectivity and timing facts from the cluster view.
 
-Ground truth (processes, links, sides) comes from the supervisor; roles and terms come from the nodes' last reports.
+A side is a group of nodes in a network partition. The actual state of processes, links and sides comes from the
+supervisor. Roles and terms come from the status report that each node last sent (`NodeState`).
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ def sorted_by_side(view: ClusterView, nodes: Iterable[NodeId]) -> list[NodeId]:
 
 
 def state_age_us(view: ClusterView, state: NodeState) -> Micros:
-    """Return the age of a node's report in lab time. Add it to any age that the report contains."""
+    """Return the age of a node's report in lab time. Ages inside the report are as of sending, so add this to them."""
     return max(0, round((view.now_us - state.at_us) * view.plan.pace))
 
 

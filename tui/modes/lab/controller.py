@@ -137,7 +137,7 @@ class LabController(Controller):
             self._dashboard.open("inspect")
 
     def _run_operator_action(self, action: Action) -> None:
-        """Run an operator action."""
+        """Run a key action that changes the cluster: send its command, or open the prompt that builds the command."""
         ui = self._store.ui
         view = self._store.view
         target_list = ",".join(targets(view, ui))
@@ -377,7 +377,7 @@ class LabController(Controller):
         self._command_line.open(text)
 
     def _completions(self, text: str) -> list[str]:
-        """Return completions for cluster commands. Observers get none; `CommandLine` adds display commands."""
+        """Return completions for cluster commands, or none for a read-only client. `CommandLine` adds its own."""
         return complete(text, self._roster) if not self._store.ui.observer else []
 
     def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
@@ -403,8 +403,10 @@ class LabController(Controller):
 class CheckedCommand(NamedTuple):
     """A validated command.
 
-    `consequence` is the warning to confirm, and `confirmation_text` is what the user must type. Both are ""
-    if not required.
+    Attributes:
+        danger: The verb's danger level: "none", "reversible", "residue" (in-memory state is lost) or "data".
+        consequence: The warning that the user must confirm, or "" if no confirmation is needed.
+        confirmation_text: The text that the user must type to confirm, or "" if no typing is needed.
     """
 
     text: str

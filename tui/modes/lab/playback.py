@@ -1,6 +1,7 @@
-"""Replay controls: play, pause, step, seek, speed and search.
+"""The dashboard's controls for replaying a recorded lab: play, pause, step, seek, speed and search.
 
-The playback owns the position. The store only receives updates from it.
+The `Playback` owns the position in the recording, and the dashboard's store only receives updates from it. A chapter is
+a section of the recording that covers one cause, such as a fault, and its consequences.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class Search(Protocol):
 
 
 class Playback(Protocol):
-    """The controls that a replay has in addition to those of a session."""
+    """The controls that a replay session offers in addition to those of a live `Session`."""
 
     @property
     def playing(self) -> bool: ...

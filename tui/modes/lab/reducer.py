@@ -1,4 +1,4 @@
-"""Pure changes to the UI state of the lab mode."""
+"""Pure updates to the UI state of the lab mode, and the lookup of the fault that the undo key would end."""
 
 from __future__ import annotations
 

@@ -21,7 +21,8 @@ class LabState(ModeState, frozen=True):
             that start then.
         rumour: The index of the selected rumour, newest first.
         fault: The id of the selected fault, or 0 for the newest.
-        observer_node: The observer on the φ chart, whose peer is then `cursor`. With "", the chart selects both.
+        observer_node: The monitoring node on the φ chart, whose monitored peer is then `cursor`. If it is "", the chart
+            selects both nodes automatically.
         chart_span: The index in `CHART_SPANS_S` of the period that the φ chart shows.
         recording: Whether the lab is being recorded.
         undo: A description of what `u` would undo.

@@ -26,7 +26,7 @@ def selectable_values(field: TunableField, tuning: Tuning) -> list[str]:
 
 
 def build_prompt(field_name: str, tuning: Tuning) -> Prompt:
-    """Return the prompt for one field. Its `value` is the field's name."""
+    """Return the prompt for one setting. `Prompt.value` holds `field_name`, not the setting's value."""
     field = TUNABLE_FIELDS[field_name]
     current = tuning.text(field_name)
     values = "".join(f"[{value}]" if value == current else f" {value} " for value in selectable_values(field, tuning))

@@ -93,7 +93,10 @@ def recording_label(run_dir: str) -> str:
 
 
 def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
-    """Render the state and large impact number of one variant's run (`side`), in exactly `IMPACT_LINES` lines."""
+    """Render the state and large impact number of one run, in exactly `IMPACT_LINES` lines.
+
+    `side` selects the run: "broken", or "canonical" for the fixed variant.
+    """
     run = view.runs.get(side)
     status, style = run_state_text(view, side)
     if run is not None and run.outcome is not None:

@@ -1,4 +1,8 @@
-"""The demo's step indicator below the title, and the status row that tells the presenter which step comes next."""
+"""The demo's step indicator below the title, and the status row that shows the presenter which step comes next.
+
+Each incident has five steps: question, broken run, fixes, fixed run and lesson. A side is one of the two runs:
+"broken", or "canonical" for the fixed variant.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,7 @@ def visible_view(view: IncidentView, ui: UiState) -> IncidentView:
 
 
 def _date_if_recorded(view: IncidentView) -> str:
-    """Return the recording label if a displayed run is from an earlier session, else ""."""
+    """Return the recording label if a displayed run was stored before this dashboard started, else ""."""
     return next(
         (
             recording_label(run.description.run_dir)
@@ -60,7 +64,7 @@ def _date_if_recorded(view: IncidentView) -> str:
 
 
 def presenter_status_row(view: IncidentView, ui: UiState) -> Row:
-    """Render the status row: what `n` shows next, and whether it is ready."""
+    """Render the status row: the step that the `n` key shows next, and whether that step is ready."""
     view = visible_view(view, ui)
     demo = ui.of(DemoState)
     if not demo.slugs:

@@ -1,4 +1,4 @@
-"""The CHANGES pane of the on-call console: the service's change log, oldest first."""
+"""The CHANGES pane of the on-call console: the service's change log (releases and trainee changes), oldest first."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
 def names(view: DrillView) -> list[str]:
-    """Return the key that identifies each change in the selection."""
+    """Return an identifier for each change, as stored in `DrillState.selected_name` when the change is selected."""
     return [f"{change.at_s} {change.text}" for change in view.changes]
 
 

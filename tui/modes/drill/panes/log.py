@@ -1,4 +1,7 @@
-"""The LOG pane of the on-call console: the merged log of one batch, optionally filtered by process or text."""
+"""The LOG pane of the on-call console: the merged log of all processes, optionally filtered by process or text.
+
+The pane shows one batch (one run of the service's workload) at a time.
+"""
 
 from __future__ import annotations
 

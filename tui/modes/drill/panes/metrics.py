@@ -1,7 +1,8 @@
 """The METRICS pane of the on-call console: event counts per batch, with the most unusual ones first.
 
-The counts come from log records. Each is compared with the baseline, the clean batches before the incident.
-A deviation may be the cause, a symptom or noise; the pane does not distinguish them.
+A batch is one run of the service's workload. The counts come from its log records. Each count is compared with the
+baseline, which consists of the clean batches before the incident. A deviation may be the cause, a symptom or noise;
+the pane does not distinguish them.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The debrief's MITIGATIONS pane: the effect of the trainee's changes, and the measured effect of each setting.
 
-Every rating comes with its metrics: the violation count, and the share of requests served where that matters.
+A rating says how well a setting mitigates the incident. Each rating is shown with the metrics behind it: the violation
+count, and the share of requests served where that matters.
 """
 
 from __future__ import annotations

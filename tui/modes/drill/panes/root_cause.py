@@ -1,4 +1,4 @@
-"""The debrief's ROOT CAUSE pane: the cause, its key signal, the lesson and the action items."""
+"""The debrief's ROOT CAUSE pane: the cause, the observation that identifies it, the lesson and the action items."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The debrief's TIMELINE pane: each batch's result, faults and actions, followed by a list of all events."""
+"""The debrief's TIMELINE pane: the result, faults and trainee actions of each batch (workload run), then all events."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The run panel of the broken variant."""
+"""The pane that shows the run of an incident's broken variant. `run_panel` draws it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The details pane: the selected incident's report and settings."""
+"""The details pane of the incident catalog: the selected incident's description and settings."""
 
 from __future__ import annotations
 

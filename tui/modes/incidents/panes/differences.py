@@ -92,7 +92,7 @@ def _parts(
 def _reproduced_incident(view: IncidentView) -> bool:
     """Return whether the broken run failed and the fixed run passed, without any action by the user.
 
-    Only then does the spec's root cause apply, because a fault that the user injected may have had a different one.
+    The spec's root cause applies only in that case. A fault that the user injected may have caused a different failure.
     """
     return (
         view.pair is not None

@@ -1,8 +1,8 @@
 """The comparison pane's excerpts of the final document in a collaborative editing incident.
 
 Each editor process has its own copy of the document, and the copies diverge in the broken run. The pane shows the
-part of each copy around the point of divergence, one line per distinct text, aligned so that they are easy to compare.
-Characters that are missing from the fixed run's text are shown in reverse video.
+part of each copy around the point of divergence, with one aligned line per distinct text. Characters that the fixed
+run's text lacks are shown in reverse video.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The run panel of the fixed variant."""
+"""The pane that shows the run of an incident's fixed variant. `run_panel` draws it."""
 
 from __future__ import annotations
 

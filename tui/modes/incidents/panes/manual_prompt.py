@@ -125,7 +125,10 @@ def summarize_manual_faults(run: RunView) -> str:
 
 
 def _window_description(view: IncidentView, run: RunView, target: str) -> str:
-    """Return the spec's description of the vulnerable window if the window concerns `target`, else ""."""
+    """Return the spec's description of the vulnerable window if the window concerns `target`, else "".
+
+    The vulnerable window is the interval in which a fault triggers the incident's bug.
+    """
     window = run.description.window if run.description is not None else None
     if window is not None and window.process == target and view.incident is not None:
         description = view.incident.window

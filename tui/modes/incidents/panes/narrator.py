@@ -6,6 +6,7 @@ Terms:
 - A side is a variant of the incident: "broken", or "canonical" for the fixed one.
 - A rule is a property that the incident's oracle checks. Each violation names the rule that it breaks.
 - In a manual run, the user chooses the faults. A fault that the user injected has a negative `step`.
+- Coverage conditions are the events that must occur for a run to pass. A run that misses one is inconclusive.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ Its content depends on the situation:
 - During a run: one state glyph per process, and the number of records written.
 - After comparable broken and fixed runs: the faults that both had.
 - After a run with changed settings: the changes and their result.
-- After a manual run: a fix that was applied too late, or the unmet coverage conditions, if any.
+- After a manual run (the user chooses the faults): a fix that was applied too late, or any unmet coverage conditions,
+  which are the events that must occur for a run to pass.
 """
 
 from __future__ import annotations

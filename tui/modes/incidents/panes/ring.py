@@ -65,7 +65,10 @@ def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
 
 
 def _owner(run: RunView, primary: int) -> int:
-    """Return the index of the first server from `primary` on that is in the ring, or `primary` if none is."""
+    """Return the index of the server that owns the arc of server `primary`.
+
+    That is `primary` itself, or the next server that has not been removed. If all are removed, return `primary`.
+    """
     servers = run.view.ring
     after = [(primary + offset) % len(servers) for offset in range(len(servers))]
     return next((number for number in after if not _is_removed(run, servers[number])), primary)

@@ -13,12 +13,12 @@ OFFSET_MAX = 100_000
 
 
 def first_row(ui: UiState, hidden: int) -> int:
-    """Return the index of the first visible row of a table in which `hidden` rows do not fit."""
+    """Return the index of a table's first visible row. `hidden` is the number of rows that do not fit."""
     return min(ui.scroll, hidden) if ui.zoom else 0
 
 
 def describe_hidden_rows(ui: UiState, hidden: int) -> str:
-    """Count the rows that do not fit. In a zoomed pane, also give their direction and the keys that scroll."""
+    """Return the "… N more" label for `hidden` rows. In a zoomed pane, add their direction and the scroll keys."""
     if not ui.zoom:
         return f"… {hidden} more"
     above = first_row(ui, hidden)
@@ -29,8 +29,8 @@ def describe_hidden_rows(ui: UiState, hidden: int) -> str:
 def last_offset(render: Callable[[UiState], list[Row]], ui: UiState) -> int:
     """Return the scroll offset at which a pane shows its last row, or 0 if the pane does not scroll.
 
-    `render` draws the pane for a UI state. It has to be called, because only the output shows whether the pane is
-    currently a scrollable table or a diagram.
+    `render` draws the pane for a UI state. The offset is found by rendering, because only the output shows whether the
+    pane is currently a scrollable table or a diagram.
     """
     end = render(replace(ui, scroll=OFFSET_MAX))
     if render(replace(ui, scroll=0)) == end:

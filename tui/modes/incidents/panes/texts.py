@@ -53,7 +53,7 @@ def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, is_
 
 
 def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], text_height: int) -> int:
-    """Return the first line to show. All texts wrap identically until they diverge, so any one of them will do."""
+    """Return the index of the first line to show. The texts wrap identically until they diverge, so one is enough."""
     divergence, _ = common_affix_lengths(min(texts.values()), max(texts.values()))
     divergence_line = sum(end <= divergence for _, end in next(iter(ranges.values())))
     return max(0, min(divergence_line, max(map(len, ranges.values())) - text_height))

@@ -283,7 +283,7 @@ def _fault_lane(run: RunView, faults: list[ObservedFault], axis: TimeAxis) -> li
 
 
 def _hits_and_duration(run: RunView, fault: ObservedFault) -> str:
-    """Describe a fault's hit count, duration and position relative to the window."""
+    """Describe how often a fault was triggered, its duration, and its position relative to the vulnerable window."""
     duration_text = (
         duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.started_ns) // 1_000)
         if fault.ended_ns != fault.started_ns

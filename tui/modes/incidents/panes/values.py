@@ -6,7 +6,8 @@ The incident spec rates values with conditions such as `bad = "> 1"` (see `scena
 Red is reserved for effects of the bug. A bad value that also occurs in the other run, or in a run that passed, is an
 effect of the injected fault, and is shown as a warning (▒) instead.
 
-In every function, `name` is the name of a table row and `i` is the index of a column or counter.
+In every function, `name` is the name of a row of the run's table. `i` is the index of a column, or of a counter (a
+single value for the whole run).
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ _STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}
 
 
 def style_of(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """Return the glyph and style of one value. Unlike `glyph_and_style`, never show a bad value as handled."""
+    """Return the glyph and style of one table value, without the `is_fault_handled` exception of `glyph_and_style`."""
     rank = rank_of_cell(run, name, i)
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, name, i) else _STYLES[rank]
 

@@ -1,4 +1,8 @@
-"""The verdict pane of the run screen: the selected run's verdict, metrics, coverage conditions and violations."""
+"""The verdict pane of the run screen: the selected run's verdict, metrics, coverage conditions and violations.
+
+Coverage conditions are the events that must occur for a run to pass. A violation is one instance of customer impact,
+such as a duplicate charge, and names the oracle's rule that it breaks.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The overlay with the raw records of a violation."""
+"""The overlay that shows the raw records, from an incident run's files, that are the evidence for a violation."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from tui.widgets.themes import ThemeStyles
 
 
 class RecordsScreen(Overlay):
-    """Shows raw records below their file locations. The footer stays visible and its keys keep working."""
+    """Shows raw records below their file locations. The footer stays visible and its keys keep working.
+
+    `records` holds (location, text) pairs. The output is truncated to `ROWS_MAX` rows.
+    """
 
     TITLE_TEXT = "RAW RECORDS"
     LETS_KEYS_THROUGH = True

@@ -1,4 +1,4 @@
-"""Explanations of why a node does not receive messages, respond to them or persist its log.
+"""Short explanations, for the lab panes, of why a node does not receive messages, respond to them or persist its log.
 
 Injected faults take precedence over what nodes report. Each function returns "" if no cause is known.
 """

@@ -19,7 +19,7 @@ PREVIEW_ROWS = 2
 
 
 def targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
-    """Return the marked nodes in numeric order, or the selected node if none is marked."""
+    """Return the nodes that the user has marked, in numeric order, or the selected node if none is marked."""
     state = ui.of(LabState)
     marked = [node for node in state.marked if node in view.nodes]
     return tuple(sorted_by_number(marked)) or ((state.cursor,) if state.cursor in view.nodes else ())

@@ -38,7 +38,10 @@ _MEASURE_MARK = "\0"
 
 
 class LineGroup(NamedTuple):
-    """A group of `times` similar lines. `nodes` lists the reporting nodes in order of first appearance."""
+    """A group of `times` similar lines. `nodes` lists the reporting nodes in order of first appearance.
+
+    `first_us` and `last_us` are the times of the first and last line. `fault` is the ID of the related fault, if any.
+    """
 
     first_us: Micros
     last_us: Micros

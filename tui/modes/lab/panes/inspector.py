@@ -1,4 +1,4 @@
-"""The details of the selected node: its actual state, its own view, and its peers' view of it.
+"""The node inspector's content: the selected node's actual state, the state it reports, and its peers' view of it.
 
 Invariants:
 - Values from a node that has stopped reporting are shown with their age.

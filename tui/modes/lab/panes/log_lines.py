@@ -49,7 +49,10 @@ def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
 
 
 def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
-    """Return the index of the selected line: the newest while following, or the next older one if it is gone."""
+    """Return the index of the selected line, or of the next older one if that line is gone.
+
+    While the pane follows new events (`ui.follow`), the newest line is selected.
+    """
     state = ui.of(LabState)
     if ui.follow or not lines:
         return len(lines) - 1
@@ -60,6 +63,6 @@ def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
 
 
 def key_after_move(lines: Sequence[LineGroup], ui: UiState, by: int) -> LineKey | None:
-    """Return the key of the line `by` places further, or None past the newest line, where following resumes."""
+    """Return the key of the line `by` places further, or None past the newest line (follow new events again)."""
     index = (len(lines) if ui.follow else selected_index(lines, ui)) + by
     return line_keys(lines)[max(0, index)] if index < len(lines) else None

@@ -1,4 +1,4 @@
-"""The narrator: one or two sentences on the most important thing that is happening in the cluster.
+"""The narrator of the lab screens: one or two sentences on the most important thing that is happening in the cluster.
 
 The first matching rule in `RULES` provides the text. Rules read the cluster view, never a command's intended effect.
 """
@@ -43,8 +43,10 @@ Sentence = tuple[str, str]
 class Hint(NamedTuple):
     """A suggested next step.
 
-    `key` is the wording for the dashboard ("" if the footer suffices), and `command` is the wording for plain-text
-    mode. `is_read_only` is set if the step is read-only.
+    Attributes:
+        key: The wording for the dashboard, or "" if the footer suffices.
+        command: The wording for plain-text mode.
+        is_read_only: Whether the step leaves the cluster unchanged.
     """
 
     key: str
@@ -144,7 +146,7 @@ def situation(view: ClusterView) -> Hashable:
 
 
 def sentence_for_listener(view: ClusterView, announced: Container[int]) -> str:
-    """Return the sentence without repeating the name of a fault whose id is in `announced`."""
+    """Return the sentence for screen readers. It does not name a fault whose ID is in `announced` (already named)."""
     rule, (text, _) = _first_matching_rule(view)
     return _effect_of_newest_fault(view) if rule is _active_fault and max(view.faults) in announced else text
 

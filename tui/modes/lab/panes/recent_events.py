@@ -1,4 +1,7 @@
-"""Descriptions of leader gaps and overlaps, shown for a few seconds because they are too brief to see live."""
+"""Describes a recent leader change for the lab screens: a gap without a leader, or an overlap of two leaders.
+
+Both are too brief to see live, so the description stays on screen for a few seconds.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Failure detector values from node reports, cached per report and shared between panes."""
+"""Failure detector values from node reports, cached per report and shared between the lab panes.
+
+φ (phi) is a node's suspicion level for a peer (the subject). To convict a peer is to mark it down.
+"""
 
 from __future__ import annotations
 

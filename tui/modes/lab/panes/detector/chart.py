@@ -1,5 +1,8 @@
 """The PHI CHART pane: how one observer's failure detectors react to one peer's heartbeats.
 
+The observer is the node that monitors the peer. φ is a detector's suspicion level, which rises while no heartbeat
+arrives. To convict a peer is to mark it down. An outage is a period in which a node was paused or unreachable.
+
 From top to bottom, on one time axis: the φ curves (see `plot`), the heartbeat arrivals, the peer's actual state, and a
 lane for each detector that is filled while that detector convicts the peer. The legend and the settings follow.
 """

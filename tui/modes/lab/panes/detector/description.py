@@ -1,4 +1,11 @@
-"""Describes the φ chart in sentences: the narration of the Phi screen, and the chart's text for screen readers."""
+"""Describes the φ chart in sentences: the narration of the Phi screen, and the chart's text for screen readers.
+
+Terms:
+- A pair is an observer node and the peer that it monitors.
+- A silence is the time between two of the peer's heartbeats (see `silences`).
+- To convict a peer is to mark it down. The chart compares four failure detectors, but only the deciding detector
+  determines whether the observer convicts the peer.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Selects the observer and the peer that the φ chart shows.
+"""Selects the pair of nodes that the φ (failure detector) chart shows: an observer and the peer that it monitors.
 
-Until the user selects a pair, the chart follows the newest outage or false suspicion.
+Until the user selects a pair, the chart follows the newest outage (a pause, crash or partition) or false suspicion (a
+suspicion of a node that is running and reachable).
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The PEERS pane: the observer's current φ for every node, and its heartbeat statistics for the chart's peer."""
+"""The PEERS pane beside the φ chart: one node's (the observer's) current suspicion level φ for every node.
+
+Below the list are the observer's heartbeat statistics for the peer that the chart shows.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
-    """Return the statistics that φ is computed from. The detector raises a lower deviation to the floor."""
+    """Return the heartbeat statistics that φ is computed from, including the floor for the standard deviation."""
     samples = peer_samples(view, *pair)
     if not samples:
         return []

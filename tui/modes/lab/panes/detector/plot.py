@@ -1,7 +1,8 @@
 """Draws the upper part of the φ chart: one curve per failure detector, the threshold line and the φ axis.
 
-Four detectors are plotted for comparison, but only one, the deciding detector, determines whether the observer suspects
-the peer. Its curve is continuous. The other three are drawn only during long silences between heartbeats, for clarity.
+φ is a detector's suspicion level for a peer. Four detectors are plotted for comparison, but only one, the deciding
+detector, determines whether the observing node suspects the peer. The deciding detector's curve is continuous. The
+other three are drawn only during long silences between heartbeats, for clarity.
 
 Invariants:
 - A column shows the highest φ within its period, so a short peak is never lost.

@@ -23,7 +23,7 @@ from cluster.telemetry.outages import Outage, outages, process_outages
 from cluster.telemetry.view import VERDICTS_MAX, ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair
 
-# Reports that are further apart than this have had reports lost between them, and with those their heartbeats.
+# A longer gap between two reports means that reports were lost, together with the heartbeat arrivals that they listed.
 REPORT_GAP_MAX_US: Micros = 1_500 * MS
 # Arrival times are rounded, so a verdict can appear to be slightly later than the heartbeat that followed it.
 VERDICT_SLACK_US: Micros = 10 * MS
@@ -72,7 +72,7 @@ class Silence(NamedTuple):
 
 
 class PairHistory(NamedTuple):
-    """The recent history of one observer and peer, oldest first. An outage that lasts has an `ended_us` of 0."""
+    """The recent history of one observer and peer, oldest first. An ongoing outage has an `ended_us` of 0."""
 
     samples: list[PeerSample]
     silences: list[Silence]
@@ -100,7 +100,8 @@ def outage_during(periods: Sequence[Outage], start_us: Micros, end_us: Micros) -
 def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: list[Silence]) -> list[Silence]:
     """Remove the computed convictions of each silence in which the observer did not actually convict the peer.
 
-    An observer that is starved of CPU time discounts its own pauses. A heartbeat can hide that from its next report.
+    An observer that is starved of CPU time does not count its own pauses as silence, so it may not convict. If a
+    heartbeat arrives before the next report, that report does not show the pause, and the computed conviction is wrong.
     """
     is_complete = len(view.verdicts) < VERDICTS_MAX
     known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)

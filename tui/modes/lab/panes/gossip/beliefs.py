@@ -1,6 +1,7 @@
 """The LIVENESS pane: which peers see each node as alive, suspected or unknown, next to its actual state.
 
-Only running nodes count as observers, because a paused node's last report is out of date.
+An observer is a node that monitors a peer (the subject). Only running nodes count as observers, because a paused node's
+last report is out of date.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ def collect_peer_views(view: ClusterView) -> list[PeerViews]:
 
 
 def live_set_count(view: ClusterView) -> int:
-    """Return the number of distinct live sets that observers report."""
+    """Return the number of distinct live sets (sets of nodes considered alive) that the observers report."""
     states = [view.nodes[name].state for name in observers(view)]
     return len({state.membership_digest for state in states if state is not None})
 

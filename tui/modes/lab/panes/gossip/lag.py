@@ -1,7 +1,8 @@
 """The LAG pane: a matrix of how out of date each node's gossip state is for each peer.
 
-A row is an observer, and a column is a subject (the peer). The lag is the number of heartbeats by which the observer's
-copy of the subject's state trails the newest copy that any node has reported.
+A row is an observer, and a column is a subject: a peer whose gossip state the observer keeps a copy of. The lag is the
+number of heartbeats by which the observer's copy trails the newest copy that any node has reported. A node's generation
+increases each time it restarts, and heartbeats are comparable only within one generation.
 
 Invariants:
 - Nodes report at different times, so heartbeats sent after an observer's report do not count as lag. This allowance is

@@ -1,5 +1,8 @@
 """The GOSSIP pane: the spread of one rumor, with a row per round and a column per node, against the expected curve.
 
+A rumor is a value given to one node to show how gossip spreads it. A node is informed once it has received the rumor.
+The expected curve comes from `epidemic`.
+
 Invariants:
 - Rounds are gossip intervals counted from the start of the rumor. Each receiver reports its own sender.
 - A node that was paused, down or partitioned in a round is drawn as such, not as merely uninformed.

@@ -116,8 +116,12 @@ def _heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spell_roles: bo
 class _RowInputs(NamedTuple):
     """The inputs of a node's row, other than the node itself.
 
-    `lag` is the number of entries behind the highest commit index. It is None for the current leader, which trails only
-    if its report is older.
+    Attributes:
+        phi_tenths: The highest suspicion level φ that any running node reports for this node, in tenths.
+        threshold: The φ at which a node is suspected, in tenths.
+        lag: The number of entries behind the highest commit index. None for the current leader, which appears to trail
+            only when its report is older than a follower's.
+        note: The content of the fault column.
     """
 
     state: str

@@ -1,6 +1,7 @@
 """The PHI SUSPICION pane: a matrix with a row per observer and a column per subject, ordered by partition side.
 
-φ is the failure detector's suspicion level. A verdict is an observer's decision to suspect or clear a node.
+An observer is a node that monitors a peer (the subject). φ is the suspicion level of the observer's failure detector. A
+verdict is an observer's decision to suspect a subject or to clear that suspicion.
 
 Patterns of high values:
 - A column: the subject is silent.

@@ -217,7 +217,12 @@ def _status_columns(view: ClusterView, node: NodeView, layout: _Layout) -> dict[
 
 
 def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
-    """Return the time since quorum contact (leader), until the election timeout (follower), or since stopping."""
+    """Return the text of the timer column.
+
+    - Leader: the time since a quorum last responded.
+    - Follower: the time until its election timeout.
+    - Stopped node: the time since it stopped.
+    """
     if node.process == "paused":
         return f"paused {duration(time_in_process_state(view, node))}", "paused"
     if node.process == "down":

@@ -1,5 +1,7 @@
 """The REPLICATION pane: each follower's match index, next index, lag and last acknowledgement.
 
+The match index is the highest log entry known to be on the follower. The next index is the next entry to send to it.
+
 The numbers are the leader's view. Each row also has a status glyph and the cause of any lag, which show the follower's
 actual state. `✓` marks followers that have all committed entries.
 """
