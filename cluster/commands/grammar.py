@@ -47,7 +47,7 @@ class UnknownVerb(ParseError):
 
 
 def parse(text: str, dialect: Dialect = LAB) -> Command:
-    """Parse one command in the dialect of a lab or an incident run. Raises `UsageError`."""
+    """Parse one command in the dialect of a lab or an incident run. Raise `UsageError` if the text is invalid."""
     text = strip_zero_width(strip_outer_quotes(text))
     words = _words(text, dialect)
     if not words:
@@ -123,6 +123,7 @@ def _take_duration_at_end(line: Line) -> None:
 
 
 def _lease_length(word: Word) -> Micros:
+    """Parse the duration of a fault."""
     duration = read_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] in "+-":
         raise invalid_quantity(word, "a duration such as 3s or 500ms", "s", "ms")

@@ -143,6 +143,7 @@ def _nth_follower(position: int, roster: Roster) -> NodeId:
 
 
 def _after_leader(offset: int, roster: Roster) -> NodeId:
+    """Return the node for the target `leader+OFFSET`: the voter that many places after the leader."""
     leader = _leader(roster)
     if leader not in roster.voters:
         raise UsageError(f"leader {leader} is not a voter: name a node instead")

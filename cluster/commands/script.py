@@ -121,7 +121,7 @@ def unrolled(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> Itera
 
 
 def repetition_times(steps: Sequence[tuple[Micros, Command]], until_us: Micros) -> list[Sequence[Micros]]:
-    """Return the times at which each step runs. As in a lab, a `heal` of everything and a `reset` end a repetition."""
+    """Return the times at which each script command runs. As in a lab, a bare `heal` or a `reset` ends an `every`."""
     ends = [at_us for at_us, command in steps if command == Heal() or isinstance(command, Reset)]
     times: list[Sequence[Micros]] = []
     for at_us, command in steps:

@@ -248,13 +248,13 @@ def find_field(name: str) -> TunableField:
 
 
 def parse_change(name: str, value: str) -> TuningChange:
-    """Validate a field and its value, and return both in canonical form. Raise `UsageError`."""
+    """Return a field and its value in canonical form. Raise `UsageError` for an unknown field or an invalid value."""
     field = find_field(name)
     return field.name, field.format(field.parse(value))
 
 
 def parse_assignment(text: str) -> TuningChange:
-    """Parse `FIELD=VALUE`, as given to `--set`. Raise `UsageError`."""
+    """Parse `FIELD=VALUE`, as given to `--set`. Raise `UsageError` if the syntax, the field or the value is invalid."""
     name, equals, value = text.partition("=")
     if not equals:
         raise UsageError(

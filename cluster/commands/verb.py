@@ -21,7 +21,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         verb: The stored form, used in events, JSON and repro files. It never changes.
-        read: Parses the arguments into a command. Raises `UsageError`.
+        read: Parses the arguments into a command. Raises `UsageError` if they are invalid.
         danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data".
         group: The section of the help that lists the verb.
         undo: What undoing the command does.

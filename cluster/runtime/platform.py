@@ -236,14 +236,14 @@ def named_socket_address(name: str) -> str:
 
 @contextmanager
 def named_socket(name: str) -> Iterator[socket.socket]:
-    """Bind a stream socket to `name` for the duration of the block. Raises `OSError`, also if the name is in use."""
+    """Bind a stream socket to `name` within the block. Raise `OSError` if the name is in use or binding fails."""
     with _reserve_name(name), socket.socket(socket.AF_UNIX) as endpoint:
         endpoint.bind(named_socket_address(name))
         yield endpoint
 
 
 def list_named_sockets() -> list[str]:
-    """Return the names in use, which on Linux include those of other users and programs. Raises `OSError`."""
+    """Return the socket names in use (on Linux, those of all users and programs). Raise `OSError` if listing fails."""
     if IS_LINUX:
         return re.findall(r" @(\S+)$", Path("/proc/net/unix").read_text(errors="replace"), re.MULTILINE)
     sockets = [lock.with_suffix("") for lock in _socket_directory().glob(f"*{_LOCK_SUFFIX}")]

@@ -1,7 +1,7 @@
 """Standard output and standard error that survive write errors such as a full disk.
 
 Invariants:
-- A failed write loses only its own data. It does not change the verdict or end the process.
+- A failed write loses only its own data. It does not change a run's result or end the process.
 - Writes wait for a slow reader, even on a non-blocking descriptor.
 - The reason for a lost write is kept, so that the caller can report it.
 """

@@ -1,9 +1,13 @@
-"""Writers for a lab's recording (a versioned header, then wire frames) and its client history (JSON lines).
+"""The writers with which the supervisor saves a lab's output files.
+
+- `Journal` writes the recording (`--record`): events, client history and the debugger's trace (see `recording_format`).
+- `HistoryFile` writes only the client history, as JSON lines.
 
 Invariants:
 - A file that is truncated at any point is readable up to its last complete frame.
-- Recording never stops a lab. On a full disk or at the size limit, the writer stops and reports a warning.
-- A file has one writer, which holds a lock on it. An existing recording is never overwritten.
+- Recording never stops a lab. If a write fails or reaches the size limit, the writer stops and reports a warning.
+- A regular file has one writer, which locks it if the file system supports locks.
+- An existing recording is never overwritten.
 """
 
 from __future__ import annotations
@@ -50,13 +54,13 @@ class Journal:
             self.flush()
 
     def write_history(self, line: HistoryLine) -> None:
-        """Buffer a line of client history, for `faultline check`."""
+        """Buffer a line of client history for the recording, so that `faultline check` can check the recording."""
         self._unwritten_lines.append(line)
         if len(self._unwritten_lines) >= _FRAME_EVENTS_MAX:
             self.flush()
 
     def write_trace_frame(self, frame: bytes) -> None:
-        """Buffer a frame of trace reports, as received from a node."""
+        """Buffer a node's encoded `TraceBatch`, wrapped in an empty history frame so that earlier releases skip it."""
         self._turns.append(wrap_in_history_frame(frame))
 
     def flush(self) -> None:
@@ -98,13 +102,14 @@ class Journal:
         self._warn(why)
 
     def close(self) -> None:
+        """Flush the buffered data and close the file. An error from the close itself is ignored."""
         self.flush()
         _close(self._file)
         self._file = None
 
 
 class HistoryFile:
-    """Client histories, one JSON object per line, for checkers that read files."""
+    """Writes the client history as one JSON object per line. `warn` is called once if writing stops early."""
 
     def __init__(self, path: str, warn: Callable[[str], None], bytes_max: int = HISTORY_BYTES_MAX) -> None:
         self._path = path

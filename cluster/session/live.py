@@ -182,7 +182,7 @@ class LiveSession:
         self._connection.send(CONTROL, SetBreakpoints(texts))
 
     def resume_lab(self, lose: tuple[NodeId, ...] = ()) -> None:
-        """Resume a frozen lab. The nodes in `lose` drop the message at which they stopped."""
+        """Resume a frozen lab. The nodes in `lose` drop the message at which a breakpoint stopped them."""
         self._connection.send(CONTROL, ResumeNodes(lose))
 
     def pause_events(self) -> None:
@@ -312,6 +312,7 @@ class _Connection(FramedConnection[ControlMessage]):
         return self._lost.is_set()
 
     async def wait_lost(self, within_s: float) -> bool:
+        """Wait up to `within_s` for the connection to close, and return whether it did."""
         try:
             await asyncio.wait_for(self._lost.wait(), within_s)
         except TimeoutError:

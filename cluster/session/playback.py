@@ -3,7 +3,8 @@
 Invariants:
 - Damaged parts of the file are skipped and reported in `note`; everything else is replayed.
 - The position is the number of events emitted, and the view is always the result of applying exactly those events.
-- Memory is bounded: events stay in the file, and only a limited number of views are kept as checkpoints.
+- Memory is bounded: events stay in the file, and only a limited number of checkpoints are kept. A checkpoint is a saved
+  view (the state of the lab), from which a seek replays the following events.
 """
 
 from __future__ import annotations

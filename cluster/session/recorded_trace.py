@@ -1,4 +1,7 @@
-"""Loads the debugger's trace (the nodes' inputs and messages) from a recording made with `messages on`."""
+"""Loads a recording made with `messages on` into a `RecordedRun`, which holds the trace that the debugger inspects.
+
+The trace consists of the inputs that each node handled and the messages that it sent.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +28,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
         )
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
+    # `over`: the lab has ended, so the trace is never trimmed.
     run = RecordedRun(opened, over=True)
     for event in recording.events(1, recording.count):
         run.add_event(event)
@@ -34,6 +38,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
             run.add_reports(turns.node, turns.body, turns.missed)
         except ProtocolError as error:
             raise UsageError(f"{name}: {error} (it may have been recorded by another faultline version)") from error
+    # Move all queued reports into the trace.
     run.settle(END_OF_TIME_US)
     for turn in run.trace.turns:
         for node in (turn.sender or turn.node, *(sent.receiver for sent in turn.sent)):

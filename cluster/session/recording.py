@@ -1,4 +1,6 @@
-"""Reads a recording file: indexes its frames, and gives random access to its events.
+"""Reads a lab's recording for replay, checking and debugging: indexes its frames, and gives random access to events.
+
+A frame is one length-prefixed batch of records; see `recording_format`.
 
 Invariants:
 - A truncated file is read up to its last complete frame. A frame that is damaged or has implausible events is skipped,
@@ -110,7 +112,7 @@ class Recording:
     """An open recording file, with events addressed by number."""
 
     def __init__(self, path: str) -> None:
-        """Open and index a file. Raise `UsageError` if it is not a readable recording, or `NewerFormat`."""
+        """Open and index a file. Raise `UsageError` if it is unreadable, or `NewerFormat` if its version is too new."""
         self.path = path
         try:
             self._file: BinaryIO = open_file(path, RECORDING_BYTES_MAX)

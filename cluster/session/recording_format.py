@@ -47,7 +47,10 @@ _HEAD_BYTES_MAX: Final = len(MARK) + 7
 
 
 def read_header(file: BinaryIO, name: str) -> int:
-    """Read the header and return the offset of the first frame. Raise `UsageError` or `NewerFormat`."""
+    """Read the header and return the offset of the first frame.
+
+    Raise `UsageError` if the header is missing or damaged, and `NewerFormat` if its version exceeds `VERSION`.
+    """
     head = file.read(_HEAD_BYTES_MAX)
     if (found := _HEAD.match(head)) is None:
         packed = "; it is compressed: unpack it first (gunzip)" if head.startswith(b"\x1f\x8b") else ""
@@ -81,7 +84,10 @@ def _is_checksum_right(body: bytes) -> bool:
 
 
 class FrameContent(msgspec.Struct, frozen=True):
-    """The decoded content of a frame. `unknown` has the type name of each item that this version skipped."""
+    """The decoded content of a frame: events, client history `lines`, or a batch of the debugger's trace (`turns`).
+
+    `unknown` has the type name of each item that this version skipped.
+    """
 
     events: tuple[Event, ...] = ()
     lines: tuple[HistoryLine, ...] = ()

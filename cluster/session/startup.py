@@ -18,7 +18,7 @@ STARTUP_ANSWER: Codec[Opened | NotOpened] = Codec(Opened | NotOpened)
 
 
 def read_spec(stream: BinaryIO) -> LabSpec:
-    """Read the lab spec from the process that started the supervisor. Raise `ProtocolError`."""
+    """Read the lab spec from the supervisor's parent process. Raise `ProtocolError` if it is missing or invalid."""
     header = stream.read(HEADER_BYTES)
     length = int.from_bytes(header, "big")
     if len(header) < HEADER_BYTES or length > FRAME_BYTES_MAX:

@@ -37,7 +37,9 @@ class ProcessRegistry(Protocol):
 
     def epoch(self, name: str) -> int: ...
 
-    def ready(self, event: NodeReady) -> None: ...
+    def ready(self, event: NodeReady) -> None:
+        """Record that a node has started to serve requests."""
+        ...
 
 
 class Collector:
@@ -91,6 +93,7 @@ class Collector:
         return not os.path.exists(self._path)
 
     def _greet(self, connection: ControlConnection, hello: Hello) -> ConnectionHandler:
+        """Return the handler for a new peer. Raise `ProtocolError` for an unknown peer or protocol version."""
         if hello.version != 1:
             raise ProtocolError(
                 f"{hello.kind} {hello.name!r} uses control protocol version {hello.version}, expected 1"
@@ -138,6 +141,7 @@ class Collector:
                 self._registry.ready(event)
 
     def handle_turns(self, batch: TraceBatch) -> None:
+        """Forward a batch of the debugger's trace."""
         self._on_trace_batch(batch)
 
     def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None:

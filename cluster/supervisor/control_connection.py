@@ -1,4 +1,6 @@
-"""One connection to the control socket: the `Hello` handshake, size limits and dispatch to a handler.
+"""Handles one connection to the supervisor's control socket: the `Hello` handshake, size limits and message dispatch.
+
+The peer is a node, a workload client or an attached client (a dashboard or CLI process).
 
 Invariants:
 - The first frame must be a `Hello`, sent within a deadline. Anything else ends the connection.
@@ -18,7 +20,7 @@ from cluster.net.connection import FramedConnection
 from cluster.net.wire import CONTROL
 from cluster.telemetry.control import ControlMessage, Hello
 
-# More than a lab has nodes, workload clients and attached clients. Each connection costs a file descriptor.
+# Exceeds the number of nodes, workload clients and attached clients in any lab. A connection costs a file descriptor.
 CONNECTIONS_MAX = 512
 _HELLO_WITHIN_S = 2.0
 # A `Hello` takes a few hundred bytes. Without this limit, many large partial frames could exhaust the memory.
@@ -38,7 +40,7 @@ class ConnectionHandler(Protocol):
         ...
 
     def writable(self) -> None:
-        """Handle the end of backpressure."""
+        """Resume sending: the connection's write buffer has drained."""
         ...
 
     def ended(self) -> None:
@@ -106,6 +108,7 @@ class ControlConnection(FramedConnection[ControlMessage]):
             raise ProtocolError(f"unexpected {type(message).__name__} before the Hello handshake")
         self._cancel_hello_timer()
         self._handler = self._greet(self, message)
+        # "seat" is the wire name of an attached client.
         self._partial_frame_max = _ATTACHED_CLIENT_BYTES_MAX if message.kind == "seat" else FRAME_BYTES_MAX
 
     def writable(self) -> None:

@@ -1,4 +1,4 @@
-"""Connects the debugger in an attached client to the nodes. This traffic bypasses the event hub.
+"""Connects the debugger, which runs in a UI process, to the nodes. This traffic bypasses the lab's event bus.
 
 Invariant: the supervisor forwards trace batches (the steps that a node has executed) without decoding their contents.
 """

@@ -20,7 +20,7 @@ Listener = Callable[[Event], None]
 
 
 class EventHub:
-    """Folds events into `view` and delivers them to listeners."""
+    """Applies each event to `view`, the lab's current state, and delivers the event to the listeners."""
 
     def __init__(self) -> None:
         self.view: ClusterView = EMPTY

@@ -1,5 +1,7 @@
 """Executes operator commands against a live lab, with one handler per verb.
 
+The *issuer* is the name of the client that sent a command. A *lease* is the record of an active fault or `every`.
+
 Invariants:
 - Targets that name a role, such as `leader`, are resolved to nodes here, at the moment the command runs.
 - Every command line, even a rejected one, produces exactly one `CommandDone` event, which all clients receive.

@@ -24,7 +24,7 @@ from cluster.processes.zygote import Continued, Exited, Refused, Report, Started
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import NodeComplaint, NodeReady, ProcessChanged, UnexpectedExit
 
-# Builds the launch parameters for a process's next start: epoch -> (entry point, payload, log file).
+# Builds the launch parameters for a process's next start: epoch (start number) -> (entry point, payload, log file).
 LaunchBuilder = Callable[[int], tuple[str, bytes, Path]]
 
 
@@ -90,10 +90,12 @@ class Fleet:
         return self._members[name].epoch == self._first_epoch
 
     def epoch(self, name: str) -> int:
+        """Return the member's start number, which increases with every start."""
         return self._members[name].epoch
 
     @property
     def none_stopped(self) -> bool:
+        """Whether no process is still paused by a SIGSTOP from this fleet."""
         return not any(member.stopped and member.process for member in self._members.values())
 
     async def wait_for_exit(self, names: Iterable[str]) -> None:
@@ -133,6 +135,7 @@ class Fleet:
             self._children.signal(member.process, signal.SIGTERM)
 
     def _reconcile(self, member: ManagedProcess) -> None:
+        """Send the one signal or fork that moves the member toward its desired state, if any is needed."""
         if member.process and not member.should_run:
             if not member.killed:
                 member.killed = True

@@ -1,7 +1,7 @@
 """The supervisor process: sets up one lab, serves it and shuts it down.
 
 Invariants:
-- The zygote is forked before this process has an event loop or a thread.
+- The zygote, which forks the nodes and workload clients, is forked before this process has an event loop or a thread.
 - Until an operator (an attached client that can run commands) attaches, the lab ends if the UI process exits. After
   that, it ends when the last operator leaves, unless it is kept (`--keep`).
 - The lab is shut down in one place, `_serve`. Other code only requests the shutdown.
@@ -167,15 +167,18 @@ class _OutputFiles:
         self._write_failures.append(CommandResult(outcome, detail))
 
     def event(self, event: Event) -> None:
+        """Write an event to the recording, if there is one."""
         if self.journal is not None:
             self.journal.write(event)
 
     def line(self, line: HistoryLine) -> None:
+        """Write a client history line to the history file and the recording."""
         self.history.write(line)
         if self.journal is not None:
             self.journal.write_history(line)
 
     def turns(self, frame: bytes) -> None:
+        """Write an encoded batch of the debugger's trace to the recording, if there is one."""
         if self.journal is not None:
             self.journal.write_trace_frame(frame)
 

@@ -3,8 +3,8 @@
 `every` repeats another command at an interval. `expect` checks a condition on the cluster within a time window.
 
 Invariants:
-- An `every` command is tracked like a fault, by a lease: it has an ID, can be healed and undone, and is suspended
-  during a freeze.
+- An `every` command is tracked by a lease, the record that an active fault also has. It therefore has an ID, can be
+  healed and undone, and is suspended during a freeze.
 - A missed expectation sets the check `expectations` to violated for the rest of the run.
 """
 

@@ -1,4 +1,4 @@
-"""Shuts a lab down in order: faults, processes, the zygote, then the sockets.
+"""Shuts a lab down in order: faults, nodes and workload clients, the zygote that forked them, then the sockets.
 
 Invariants:
 - Every step has a deadline. A process that does not exit when asked is killed.

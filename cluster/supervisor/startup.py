@@ -1,4 +1,7 @@
-"""The rest of a lab's startup, after the voters: the non-voting nodes, the workload and the first rumour."""
+"""Completes a lab's startup after `Lab.open` has started the voters.
+
+The remaining stages start the non-voting nodes and the workload, and send a rumour (a value that demonstrates gossip).
+"""
 
 from __future__ import annotations
 

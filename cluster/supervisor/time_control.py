@@ -79,7 +79,7 @@ class TimeControl:
             self._faults.announce(lease)
 
     def set_pace(self, pace: float) -> None:
-        """Change the speed of lab time for all processes at once. The new fault plan makes nodes reschedule timers."""
+        """Change the speed of lab time for all processes, and resend the fault plan so that nodes reschedule timers."""
         at_us = now_us()
         if not self._leases.frozen:
             self._clock.set_speed(round(pace * REAL_TIME_SPEED), at_us)

@@ -13,12 +13,12 @@ from cluster.supervisor.fleet import Fleet
 from cluster.telemetry.control import AckedCountResult
 from cluster.telemetry.roster import leader_of
 
-LEADER_WITHIN_US: Micros = 30 * SECOND
+LEADER_WITHIN_US: Micros = 30 * SECOND  # the timeout for an election, and for each wait for the end of a freeze
 _COUNT_WITHIN_S = 8.0
 
 
 class Workload:
-    """The combined load of all workload clients.
+    """Sets the combined rate of all workload clients, and starts the verification of their acknowledged writes.
 
     Attributes:
         rate: Operations per second while the workload is enabled. It is kept while the workload is off.
@@ -51,11 +51,12 @@ class Workload:
         self._clients.set_rate(rate / max(1, len(self._fleet.clients)))
 
     def verify_acked_writes(self) -> None:
-        """Make every client read back its acknowledged writes, unless a verification is already running."""
+        """Start a background task in which every client reads back its acknowledged writes, unless one is running."""
         if self._verification is None or self._verification.done():
             self._verification = self._tasks.create_task(self._verify())
 
     async def _verify(self) -> None:
+        """Wait until the lab runs and has a leader, then pass the clients' read-back results to the checkers."""
         while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_WITHIN_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
         if not await self._event_hub.wait_until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US):

@@ -9,4 +9,9 @@ Some stored names differ from the terms in the documentation:
 - reign: a leader term
 - group: the cluster membership
 - verdict: a failure detector's decision to suspect (convict) or clear a node. In `script`, it is the result of a run.
+
+Other terms in this package:
+- view: a `ClusterView`, the state of the lab that screens display
+- epoch: the start number of a node's process, which increases with every restart
+- machine time: the host's monotonic clock. Lab time, in contrast, stops during a freeze and slows in slow motion.
 """

@@ -1,4 +1,4 @@
-"""Truncation and eviction rules that keep a `ClusterView` bounded."""
+"""Truncation and eviction helpers with which `fold` bounds a `ClusterView`, the lab state behind screens."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ Value = TypeVar("Value")
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
     """Evict one line if the log exceeds its limit.
 
-    The oldest line whose kind is not in `LANDMARKS` is evicted. If the older half has none, the first line is evicted.
+    The oldest line that is not a key event (`LANDMARKS`, such as a fault) is evicted. If the older half of the log has
+    only key events, the first line is evicted.
     """
     if len(log) <= LOG_LINES_MAX:
         return log

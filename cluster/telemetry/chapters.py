@@ -1,6 +1,6 @@
 """Divides a recording into chapters for navigation. A chapter is a cause, such as a fault, and its consequences.
 
-Chapters are built only from the events that `ChapterEventFilter` selects, so the whole recording need not be folded.
+Chapters are built only from the events that `ChapterEventFilter` selects, so the whole recording need not be replayed.
 
 Invariants:
 - An event starts a chapter only after a quiet period: `OPERATOR_QUIET_US` for an operator action, and the longer
@@ -160,6 +160,7 @@ class _OpenChapter:
         self.more = 0  # descriptions beyond `DESCRIPTIONS_MAX`
 
     def closed(self, zero_us: Micros) -> Chapter:
+        """Return the finished chapter, with its time relative to `zero_us`, the start of the lab."""
         more = (f"and {self.more} more",) if self.more else ()
         return Chapter(self.at_us - zero_us, self.event_count, (*self.descriptions, *more), self.is_violation)
 

@@ -10,17 +10,19 @@ from cluster.core.errors import UsageError
 
 
 class CommandOutcome(StrEnum):
+    """How a command ended. In a script, `expect` asserts a condition, and `every` repeats another command."""
+
     DONE = "done"
     NEEDLESS = "needless"  # the requested state already held
     REJECTED = "rejected"  # not attempted: a precondition did not hold
     FAILED = "failed"  # attempted, but not confirmed before its timeout
     MET = "met"  # the condition of an `expect` command held
     MISSED = "missed"  # the condition of an `expect` command did not hold
-    CANCELLED = "cancelled"  # a repeated `expect` was still undecided when its `every` was healed
+    CANCELLED = "cancelled"  # a repeated `expect` was still undecided when its `every` schedule was cancelled
     NO_RESPONSE = "no_response"  # the run ended first
-    NOT_RUN = "not_run"  # the run ended before the line was due
-    RECORDING_STOPPED = "recording_stopped"  # reported by the recorder, as is the next code
-    HISTORY_STOPPED = "history_stopped"
+    NOT_RUN = "not_run"  # the run ended before the script line was due
+    RECORDING_STOPPED = "recording_stopped"  # the recording hit a write error or its size limit
+    HISTORY_STOPPED = "history_stopped"  # the client history file hit a write error or its size limit
 
     @property
     def succeeded(self) -> bool:
@@ -37,7 +39,7 @@ class CommandResult(msgspec.Struct, frozen=True):
 
 
 class Needless(UsageError):
-    """The state that the command requests already holds."""
+    """The command is unnecessary, because the state that it requests already holds. This counts as success."""
 
 
 class CommandFailed(UsageError):

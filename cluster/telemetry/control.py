@@ -25,7 +25,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     """The configuration of a node process. `secret` authenticates the peers and clients of this run."""
 
     node: NodeId
-    epoch: int  # incremented for each process started for this node
+    epoch: int  # the start number: incremented for each process started for this node
     members: dict[NodeId, int]  # every node -> its port on 127.0.0.1 (TCP: peers and clients; UDP: gossip)
     voters: tuple[NodeId, ...]
     policy: Policy
@@ -110,7 +110,11 @@ class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
-    """Identifies the sender. `kind` is "node", "client" (workload) or "seat" (attached). Only nodes set `epoch`."""
+    """Identifies the sender of a new connection.
+
+    `kind` is "node", "client" (workload) or "seat" (attached). Only nodes set `epoch` (see `NodeSpec`). An `observer`
+    is an attached client that cannot send commands. `version` is the protocol version.
+    """
 
     kind: str
     name: str
@@ -149,7 +153,7 @@ class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
 
 
 class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
-    """Turns the tracing of turns and lost messages on or off."""
+    """Turns on or off the debugger's trace: the inputs that a node handles (turns), and lost messages."""
 
     on: bool
 
@@ -247,7 +251,10 @@ class CountAcked(msgspec.Struct, frozen=True, array_like=True, tag="count"):
 
 
 class AckedCountResult(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
-    """The response to `CountAcked`. If not `complete`, the cluster could not be read and `lost` is meaningless."""
+    """The response to `CountAcked`: how many writes were acknowledged, and how many of those are lost.
+
+    If not `complete`, the cluster could not be read and `lost` is meaningless.
+    """
 
     request: int
     acked: int
@@ -272,7 +279,7 @@ class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
 
 
 class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
-    """The response to `RunOnce`."""
+    """The response to `RunOnce`. `outcome` is "ok" on success, and `text` describes the result for display."""
 
     request: int
     outcome: str
@@ -294,8 +301,8 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One record of a Jepsen-style history.
 
     Attributes:
-        process: The logical process. A client continues under a new number after an `info`.
-        kind: "invoke", "ok", "fail" or "info".
+        process: The logical client. A workload client continues under a new number after an "info".
+        kind: "invoke" (started), "ok" (succeeded), "fail" (had no effect) or "info" (outcome unknown).
         f: "read", "write" or "cas".
         value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
         node: The node that responded, or else the one that received the request.

@@ -46,8 +46,10 @@ class Belief(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     Attributes:
         phi_tenths: φ in tenths, capped at 999; -1 without samples.
+        generation: Identifies the peer's process in gossip. It increases when the peer restarts.
+        heartbeat: The newest known value of the peer's heartbeat counter.
         version: The newest known version of the peer's gossip keys.
-        countdown_us: The remaining silence until conviction; 0 if convicted, -1 if unknown.
+        countdown_us: The remaining silence until the peer is suspected (convicted); 0 if it is, -1 if unknown.
     """
 
     node: NodeId
@@ -115,7 +117,7 @@ class RoleTaken(msgspec.Struct, frozen=True, array_like=True, tag="role"):
 
 
 class VoteGiven(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
-    """The response of `node` to a vote request. `reason` describes `cause` for display."""
+    """The response of `node` to a vote request, or to a pre-vote if `pre`. `reason` describes `cause` for display."""
 
     node: NodeId
     at_us: Micros
@@ -128,7 +130,7 @@ class VoteGiven(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
 
 
 class Verdict(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
-    """The active failure detector of `node` convicted or cleared `subject`."""
+    """The active failure detector of `node` started (`convicted`) or stopped suspecting the peer `subject`."""
 
     node: NodeId
     at_us: Micros
@@ -150,7 +152,7 @@ class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
 
 
 class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
-    """`node` learned a rumour from `teller`."""
+    """`node` received a rumour (a value that demonstrates gossip) from the peer `teller`. It started at `origin`."""
 
     node: NodeId
     at_us: Micros
@@ -207,7 +209,7 @@ class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
 
 
 class FaultHeard(msgspec.Struct, frozen=True, array_like=True, tag="fault-ack"):
-    """The node has applied fault plan `version`."""
+    """The node has applied `version` of the fault plan, which lists the active link, clock and disk faults."""
 
     node: NodeId
     at_us: Micros

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from cluster.core.replica import Replica
     from cluster.core.types import Micros
 
+# For each entry of `FIELDS`, whether it holds a time.
 TIMES: Final = tuple(field.endswith("_us") for field in FIELDS)
 
 

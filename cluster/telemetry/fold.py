@@ -1,8 +1,10 @@
-"""The reducer that builds a `ClusterView` from events: `fold(view, event) -> view`.
+"""The reducer that builds a `ClusterView`, the lab state behind every screen, from events: `fold(view, event) -> view`.
+
+Most private functions handle the event type that they are named after: `_fault_began` handles `FaultBegan`.
 
 Invariants:
 - `fold` is pure. Every event type has one handler in `RULES`. An event about an unknown node changes no node's state.
-- A suspicion is classified as correct or false when it occurs, from what the supervisor has reported by then.
+- A failure detector's suspicion is classified as correct or false when it occurs, from the faults known by then.
 - Every collection is bounded by a limit, most of which are in `view`.
 """
 

@@ -1,9 +1,11 @@
-"""Updates the view for a freeze of the whole lab, and converts machine time to lab time.
+"""Updates the `ClusterView` for a freeze of the whole lab, and converts machine time to lab time.
+
+Machine time is the host's monotonic clock. Lab time stops during a freeze, and runs slower in slow motion.
 
 Invariants:
 - A freeze does not change the displayed state of a node. Only a `pause` fault shows it as paused.
 - During a freeze, the view's `now_us` stops, so every displayed age does too. Only `freeze_duration_us` grows.
-- After a freeze, node states and the last sample have the same age as before it.
+- After a freeze, node states and the last metrics sample have the same age as before the freeze.
 """
 
 from __future__ import annotations
@@ -80,7 +82,7 @@ def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
 
 
 def with_clock_pace(view: ClusterView, at_us: Micros, pace: float) -> ClusterView:
-    """Record that lab time runs at `pace` (0 when frozen) from `at_us` on."""
+    """Record that lab time runs at `pace` times real time (0 when frozen) from `at_us` on."""
     known = view.speeds[-1].pace if view.speeds else 1.0
     if pace == known:
         return view

@@ -2,6 +2,8 @@
 
 A turn is one node's handling of one input. Each turn reports only what it changed. The whole state is reported when
 tracing starts and every `SNAPSHOT_ROUNDS` gossip rounds, so that a reader recovers from missing records.
+
+A *subject* is a peer that the failure detector monitors. A node's *generation* increases each time the node restarts.
 """
 
 from __future__ import annotations
@@ -48,7 +50,7 @@ class DetectorUpdate(msgspec.Struct, frozen=True, array_like=True, gc=False):
     Attributes:
         now_us: The time on the node's own clock.
         arrivals: The nodes for which the detector counted a heartbeat.
-        subjects: The state for each node with a heartbeat or a new verdict or, if `is_complete`, for all nodes.
+        subjects: The state of each peer with a new heartbeat or suspicion status or, if `is_complete`, of all peers.
     """
 
     now_us: Micros
@@ -72,6 +74,7 @@ class GossipTracer:
         self._snapshot_due_us: Micros | None = None
 
     def is_snapshot_due(self, now: Micros) -> bool:
+        """Return whether the next turn must report the whole state."""
         return self._snapshot_due_us is None or now >= self._snapshot_due_us
 
     def reports(self, input: ReplicaInput, effects: Sequence[Effect], now: Micros) -> list[GossipTraceReport]:

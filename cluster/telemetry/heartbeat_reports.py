@@ -1,5 +1,7 @@
 """Heartbeat arrivals and failure detector statistics for every pair of nodes, from which φ can be plotted over time.
 
+φ is the suspicion level that one node (the observer) computes for a peer, from a window of recent heartbeat intervals.
+
 Each periodic `NodeState` carries one packed report about all of the node's peers. The view keeps the reports of the
 last `HISTORY_US` without decoding them, and `peer_samples` decodes only the pair that is asked for. Any pair can
 therefore be selected afterwards, in a live lab or a replay.
@@ -58,7 +60,7 @@ class PeerSample(msgspec.Struct, frozen=True):
 
     Attributes:
         lab_us: The lab time of the report.
-        epoch: Identifies the observer's process. A restart empties its windows.
+        epoch: The start number of the observer's process. A restart empties the observer's windows.
         silence_us: The time since the last heartbeat, less the observer's own pauses; `NO_HEARTBEAT` before the first.
         std_us: The window's standard deviation, before `tuning.std_floor_us` is applied.
         alive: False if the observer suspects the peer.
@@ -77,11 +79,11 @@ class PeerSample(msgspec.Struct, frozen=True):
 
     @property
     def phi_tenths(self) -> int:
-        """The deciding detector's φ in tenths at the time of the report, or -1 before the first heartbeat."""
+        """The active detector's φ in tenths at the time of the report, or -1 before the first heartbeat."""
         return -1 if self.silence_us == NO_HEARTBEAT else self.phi_tenths_after(self.silence_us)
 
     def phi_tenths_after(self, silence_us: Micros, detector: str = "") -> int:
-        """Return the φ in tenths of a detector, by default the deciding one, after this much silence."""
+        """Return the φ in tenths of a detector, by default the active one, after this much silence."""
         tuning = self.tuning
         return phi_tenths(
             detector or tuning.detector,

@@ -18,7 +18,10 @@ TERM_RUNS_MAX: Final = 12
 
 
 class ProcessMetrics(msgspec.Struct, frozen=True):
-    """The metrics that the hosting process or simulator adds to a replica's state."""
+    """The metrics that the hosting process or simulator supplies. `events.NodeState` has the same fields.
+
+    `epoch` is the start number of the process, and `sent` and `received` are counters since that start.
+    """
 
     epoch: int
     disk_busy_us: Micros
@@ -75,6 +78,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
 
 
 def _beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
+    """Return the node's failure detector and gossip state for each peer."""
     gossip = replica.gossip
     return tuple(
         events.Belief(
@@ -91,5 +95,6 @@ def _beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
 
 
 def _membership_digest(node: NodeId, beliefs: tuple[events.Belief, ...]) -> int:
+    """Return a checksum of the nodes that `node` considers alive, including itself."""
     live = sorted_by_number([node, *(belief.node for belief in beliefs if belief.alive)])
     return zlib.crc32(",".join(live).encode())

@@ -1,7 +1,7 @@
-"""The ground truth over time: when a node was paused or down, and when it could not reach another node.
+"""Computes when a node was really paused, down or unreachable, as opposed to when its peers suspected it.
 
 The view keeps a bounded history of process changes and partitions. `outages` turns it into periods for one pair of
-nodes, so that a chart can show why an observer received no heartbeats from a peer.
+nodes, so that a chart can show why one of them (the observer) received no heartbeats from the other (the peer).
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Tracks the clients attached to a lab, and whether the lab stops when they detach.
 
-An *operator* is an attached client that may send commands. Unless it is kept, a lab stops with its last operator.
+An *operator* is an attached client that may send commands. A lab stops when its last operator detaches, unless `--keep`
+or the `keep` command was used.
 """
 
 from __future__ import annotations

@@ -1,4 +1,6 @@
-"""Determines from a view whether each side of a partition can commit a write. All screens use this one result.
+"""Determines from a `ClusterView` whether each side of a partition can commit a write. All screens use this result.
+
+A *side* is a group of nodes that a partition separates from the others. A healthy network has one side.
 
 Invariants:
 - Process, link and disk faults come from the supervisor. Node reports identify the leader and reveal stalls.

@@ -1,5 +1,6 @@
 """Converts the protocol events of a node's `Replica` to telemetry events, identically for live and simulated nodes.
 
+A `Replica` is the node's state machine. Each private function converts one event type, as listed in `_EVENTS`.
 `at_us` is true time, unaffected by the node's clock skew.
 """
 

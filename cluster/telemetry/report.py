@@ -1,5 +1,8 @@
 """Builds the JSON report of a headless run from the lab's event stream: faults, suspicions, checks and script results.
 
+A headless run is a lab without a dashboard. A *verdict* here is a failure detector's decision to suspect or clear a
+peer.
+
 Invariants:
 - A metric that was not measured is `None`, never zero.
 - Long lists keep their first entries. `totals` counts all entries, and `truncated` names each list that is incomplete.

@@ -22,6 +22,7 @@ def with_new_sample(view: ClusterView, now_us: int) -> ClusterView:
 
 
 def _totals(view: ClusterView) -> Totals:
+    """Return the cluster's cumulative counters, from which the rates are computed."""
     states = [node.state for node in view.nodes.values() if node.state is not None]
     return Totals(
         ops=view.ops.ok if view.ops else 0,

@@ -3,7 +3,7 @@
 Invariants:
 - A *step* is one event of a run, such as a message delivery, numbered as in `sim`. Step 0 is the initial state.
 - Every message, timer, disk write and request gets an increasing number when it is created.
-- A turn records the number of its trigger, so causality is never inferred from timestamps.
+- A turn records the number of its trigger, such as the message handled, so causality is never inferred from timestamps.
 - Records contain no reference cycles, so the garbage collector need not track them (`gc=False`).
 """
 

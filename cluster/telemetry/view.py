@@ -61,9 +61,9 @@ class NodeView(msgspec.Struct, frozen=True):
     # From the supervisor.
     process: str = "starting"  # "starting" | "up" | "paused" | "down"
     pid: int = 0
-    epoch: int = 0
+    epoch: int = 0  # the start number of the process
     since_us: Micros = 0  # of the process state
-    why: str = ""
+    why: str = ""  # the reason for the process state, for display
     side: int = 0  # 0-based side of the current partition; 0 if there is none
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
@@ -105,7 +105,7 @@ class LeaderTerm(msgspec.Struct, frozen=True):
 
 
 class VerdictView(msgspec.Struct, frozen=True):
-    """A conviction or its withdrawal, compared with the ground truth at that moment.
+    """An observer's decision to suspect (convict) or clear the peer `subject`, compared with the peer's real state.
 
     Attributes:
         truth: "true" (the subject was down, paused or unreachable), "false" (it was healthy) or "cleared".
@@ -220,7 +220,7 @@ class HeartbeatReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The `NodeState.heartbeats` of one report, with the report's lab time. `heartbeat_reports` decodes it."""
 
     lab_us: Micros
-    epoch: int
+    epoch: int  # the start number of the reporting process
     body: bytes
 
 

@@ -63,7 +63,7 @@ def open_file(path: Path | str, bytes_max: int) -> BinaryIO:
 
 
 def read_file(path: Path | str, bytes_max: int) -> bytes:
-    """Read a regular file, as a bounded replacement for `Path.read_bytes`. Raise `RejectedFile` or `OSError`."""
+    """Read a regular file. Raise `RejectedFile` for another file type or above `bytes_max`, `OSError` if unreadable."""
     with open_file(path, bytes_max) as file:
         return _join(_chunks(file), str(path), bytes_max)
 
@@ -78,7 +78,9 @@ def starts_with(path: Path | str, prefix: bytes) -> bool:
 
 
 def read_input(path: str, bytes_max: int, inspect: ChunkInspector | None = None) -> bytes:
-    """Read a file, a pipe or standard input ("-"), and decompress gzip data. Raise `UsageError` with the input's name.
+    """Read a file, a pipe or standard input ("-"), and decompress gzip data.
+
+    Raise `UsageError`, with the input's name, if the input is unreadable, damaged or larger than `bytes_max`.
 
     `inspect` receives the content in chunks, and may raise to reject the input before all of it is decompressed.
     """
@@ -96,17 +98,17 @@ def read_input(path: str, bytes_max: int, inspect: ChunkInspector | None = None)
 
 
 def read_text(path: str, bytes_max: int) -> str:
-    """Read an input and decode it as text. Raise `UsageError` with the input's name and the line."""
+    """Read an input as `read_input` does, and decode it. Raise `UsageError`, with the line, if it is not valid text."""
     return _decode_text(read_input(path, bytes_max), input_name(path))
 
 
 def read_script(path: str) -> tuple[str, str]:
-    """Return the name and the text of a script. Raise `UsageError`."""
+    """Return the name and the text of a script. Raise `UsageError` if it is unreadable, too large or not text."""
     return input_name(path), read_text(path, SCRIPT_BYTES_MAX)
 
 
 def read_json(path: Path, kind: type[T], bytes_max: int) -> T:
-    """Read one JSON document from a regular file. Raise `UsageError` if it is invalid, or `OSError`."""
+    """Read one JSON document from a regular file. Raise `UsageError` if it is invalid, `OSError` if unreadable."""
     text = _decode_text(read_file(path, bytes_max), str(path))
     try:
         return decode_json(text, kind)

@@ -90,7 +90,7 @@ def locate_json_error(error: str, text: str) -> tuple[str, str]:
 
 
 def decode_text(data: bytes, keep_invalid: bool = False) -> str:
-    """Decode `data`, drop its byte-order mark and normalize its line endings. Raises `TextDecodeError`.
+    """Decode `data`, drop its byte-order mark and normalize line endings. Raise `TextDecodeError` if it is not text.
 
     With `keep_invalid`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are
     harmless.

@@ -217,6 +217,7 @@ class RaftGroup(Group):
         return ()
 
     def epoch(self, name: str) -> int:
+        """Return the start number of a node's newest process."""
         return self._epochs[name]
 
     def ready(self, event: NodeReady) -> None:

@@ -1,4 +1,7 @@
-"""The wire messages and codecs between ring store nodes, their clients and the runner."""
+"""The wire messages and codecs between ring store nodes, their clients and the incident runner.
+
+A *seed* is a node that a starting node contacts to join the ring.
+"""
 
 from __future__ import annotations
 

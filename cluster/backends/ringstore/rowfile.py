@@ -93,7 +93,10 @@ def read_rows(path: Path) -> dict[str, Row]:
 
 
 def read_removals(path: Path) -> list[tuple[str, int, int]]:
-    """Return the ring removals that a node performed, as `(removed node, epoch, monotonic time in microseconds)`."""
+    """Return the ring removals that a node performed, as `(removed node, epoch, monotonic time in microseconds)`.
+
+    The epoch identifies one membership of the removed node: a node that rejoins the ring gets the next epoch.
+    """
     with closing(sqlite3.connect(path)) as connection:
         return [
             (node, epoch, at_us) for node, epoch, at_us in connection.execute("SELECT node, epoch, at_us FROM removals")

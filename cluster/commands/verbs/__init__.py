@@ -1,5 +1,8 @@
 """The table of all verbs (command names). Each submodule declares the types, parsers and help of related commands.
 
+In a submodule, a function such as `_crash` parses the arguments of that verb. A command's `canonical` method formats
+the command as text again; `cluster.commands.command.BaseCommand` documents this and the other shared methods.
+
 Invariant: the parser accepts only the verbs listed here, and each verb's example parses.
 """
 

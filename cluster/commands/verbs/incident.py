@@ -1,4 +1,7 @@
-"""Commands that exist only in incident runs: dropping or delaying responses, arming failpoints, and typing text."""
+"""Commands that exist only in incident runs: dropping or delaying responses, arming failpoints, and typing text.
+
+A failpoint is a named place in a process's code at which a fault can be triggered.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Clock and disk faults: `skew`, `drift` and `disk`."""
+"""The commands that inject clock faults (`skew`, `drift`) and disk faults (`disk`), with their parsers and help."""
 
 from __future__ import annotations
 

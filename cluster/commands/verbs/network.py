@@ -1,4 +1,7 @@
-"""Network faults: partitions, latency, loss, duplication, reordering and bandwidth limits."""
+"""The commands that inject network faults: partitions, latency, loss, duplication, reordering and bandwidth limits.
+
+A link is the one-way path from one node to another. In every command, `for_us` is the fault's duration (0: default).
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Commands that end faults: `heal`, `undo` and `reset`."""
+"""Repair commands: `heal` and `undo` end faults, and `reset` also erases all disks and restarts all nodes."""
 
 from __future__ import annotations
 
@@ -52,6 +52,7 @@ class Reset(BaseCommand, frozen=True):
 
 
 def _heal(line: Line) -> Heal:
+    """Parse the arguments of `heal`: optional fault IDs, then optional targets."""
     ids: list[int] = []
     while line.words:
         matches = [_FAULT_ID.match(piece.strip()) for piece in line.words[0].text.split(",")]

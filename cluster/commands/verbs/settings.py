@@ -34,6 +34,7 @@ class Tune(BaseCommand, frozen=True):
 
 
 def _tune(line: Line) -> Tune:
+    """Parse the arguments of `tune`."""
     changes: dict[str, str] = {}
     while line.words:
         name = line.words.pop(0).text
@@ -48,6 +49,7 @@ def _tune(line: Line) -> Tune:
 
 
 def _set(line: Line) -> SetSetting:
+    """Parse the arguments of `set`."""
     setting = line.take("a setting")
     value = line.take("a value")
     return line.end_with(SetSetting(*line.dialect.check_setting(setting, value)))

@@ -46,7 +46,7 @@ class LeaderRequest:
         return encode_order(self.command)
 
     def recipient(self, view: ClusterView) -> NodeId | None:
-        """Return the node to send the order to now, or None to wait."""
+        """Return the node to which the command must be sent now, or None to wait."""
         if view.frozen or self._is_in_progress(view):
             return None
         return leader_of(view)

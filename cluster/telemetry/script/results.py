@@ -102,6 +102,7 @@ class ScriptResults:
         self._started: set[int] = set()
 
     def start(self, index: int) -> None:
+        """Mark a line as submitted, so that a missing result counts as `NO_RESPONSE` instead of `NOT_RUN`."""
         self._started.add(index)
 
     def add(self, index: int, result: CommandResult) -> None:
