@@ -47,7 +47,10 @@ class Duration(click.ParamType[Micros]):
 
 
 class NumberRange(click.ParamType[tuple[int, int]]):
-    """An inclusive range such as `0..99` or `0-99`, or a single number. It may span at most `most` numbers."""
+    """An inclusive range such as `0..99` or `0-99`, or a single number.
+
+    The range may span at most `most` numbers. `what` names them in error messages, such as "seeds".
+    """
 
     name = "range"
 
@@ -95,7 +98,7 @@ class OperationsPerSecond(DecimalNumber):
 
 
 class TuningAssignment(click.ParamType[TuningChange]):
-    """`FIELD=VALUE` for a tunable field, converted to a canonical `(field, value)` pair."""
+    """`FIELD=VALUE` for a setting of the lab's `tune` command, converted to a normalized `(field, value)` pair."""
 
     name = "FIELD=VALUE"
 

@@ -120,8 +120,11 @@ class UiState(msgspec.Struct, frozen=True):
         screen: The name of the current screen, which also determines the current mode.
         pane: The focused pane, from 1.
         scroll: How many lines the focused pane is scrolled up from its end.
+        zoom: Whether the focused pane is enlarged to replace the other panes.
         follow: Whether logs follow their newest line.
         armed: Whether keys may inject faults.
+        observer: Whether this client is read-only.
+        presenting: Whether presentation mode, for showing the dashboard to an audience, is on.
         pressed: The most recent keys with their labels, in presentation mode.
         mode: The kind of session: "LIVE" or "REPLAY". `speed` and `paused` apply to a replay.
         status: The last command and its response.

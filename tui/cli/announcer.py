@@ -28,7 +28,7 @@ OUTCOME_LABELS: dict[str, str] = {
 
 
 def describe_command_results(batch: Iterable[Event], client_name: str) -> list[str]:
-    """Describe the results of the commands that client `client_name` sent, and the tunings of other clients."""
+    """Describe the results of the commands that client `client_name` sent, and of other clients' `tune` commands."""
     lines = []
     for event in batch:
         if isinstance(event, CommandDone) and event.seat == client_name:

@@ -165,7 +165,9 @@ class CheckOptions(NamedTuple):
     """The options of one `check` invocation.
 
     Attributes:
-        initial: The initial value of every key, or `UNSTATED`.
+        model: The name of the data model of each key (`--model`).
+        steps: The maximum number of search steps.
+        initial: The initial value of every key, or `UNSTATED` if the user gave none.
         has_several_histories: Whether several histories are checked. A multi-line report then ends with an empty
             line.
     """
@@ -181,8 +183,8 @@ class CheckOptions(NamedTuple):
 def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str, Any]]:
     """Check one history and return the exit code and the JSON report. Raise `UsageError` for malformed input.
 
-    Without `--json`, print the text report and return an empty dict. The verdict is printed before the witness is
-    built, which can be slow.
+    Without `--json`, print the text report and return an empty dict. The verdict is printed before the counterexample
+    (the *witness*) is built, which can be slow.
     """
     started = time.perf_counter()
     source = "standard input" if history == "-" else history

@@ -26,7 +26,7 @@ from tui.cli.witness_diagram import (
 )
 
 _UNDECIDED_SHOWN = 5
-# Display names for the keys of `passed_over`, which the JSON report keeps.
+# Display names for the categories of skipped input. The JSON report keeps the original names, under `passed_over`.
 _SKIP_LABELS = {
     "lines of comment": "comment lines",
     "lines of errors": "error lines",
@@ -87,7 +87,7 @@ def format_details(
 
 
 def _skip_label(category: str) -> str:
-    """Return the display name for a key of `passed_over`."""
+    """Return the display name for a category of skipped input."""
     if not category.startswith(UNKNOWN_FIELD_PREFIX):
         return _SKIP_LABELS.get(category, category)
     field = category.removeprefix(UNKNOWN_FIELD_PREFIX)

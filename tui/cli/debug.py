@@ -1,5 +1,7 @@
 """`faultline debug SEED|REPRO|RECORDING`: step through a run, trace causes, and branch a simulated run.
 
+SEED is the seed of a simulated run, REPRO a failing run saved by `sim`, and RECORDING a file from `live --record`.
+
 Exit codes: 0 all commands succeeded; 1 they succeeded, and the run has a known invariant violation; 2 invalid command;
 3 a target is not in this run, or the run differs from the recorded one.
 """

@@ -1,4 +1,8 @@
-"""`faultline drill SLUG`: run an on-call drill and print its score."""
+"""`faultline drill SLUG`: run an on-call drill and print its score.
+
+In a *drill*, a trainee is paged for a running incident, and must diagnose and mitigate it. SLUG is the incident's name.
+The drill runs in the full-screen console, at a text prompt, or from a script of timed actions.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""`faultline drill --join`: join a drill from another terminal, invite a trainee, or resume a drill."""
+"""`faultline drill --join`: join a drill from another terminal, invite a trainee, or resume a drill.
+
+The *trainee* is the user who is on call in the drill. Other users join as its *instructor* or as an *observer*. An
+instructor can also publish an *invitation*: the seed, level and length of a drill, which starts when a trainee joins.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +61,10 @@ def _terminal_of(pid: int) -> str:
 
 
 def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
-    """Wait for a trainee, then join as the instructor. The invitation hides the incident: it holds only a seed."""
+    """Invite a trainee to a drill of the incident `slug`, wait for the drill to start, and join as the instructor.
+
+    The invitation does not name the incident. It holds a seed that selects it, searched for from `first_seed` upwards.
+    """
     load_incident(slug)
     seed = seed_for(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)

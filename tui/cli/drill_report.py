@@ -1,4 +1,8 @@
-"""Formats the result of a drill as text and as JSON."""
+"""Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `drills`.
+
+A *change* is a mitigation that the trainee applied. If `faultline matrix --save` has measured the incident, the report
+also rates each change by its effect in isolation, and shows the *minimal fix*: the fewest changes that fix it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice."""
+"""`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice.
+
+An incident becomes *due* some time after the user last practised it. `scenarios.drill.history.due_s` has the schedule.
+"""
 
 from __future__ import annotations
 
@@ -112,7 +115,7 @@ def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
 
 
 def _resumable_notices() -> Iterable[str]:
-    """Yield a notice for each resumable drill. The incident is not named, because the drill may be blind."""
+    """Yield a notice for each resumable drill, without the incident's name, which the trainee may not know yet."""
     from scenarios.drill.history import list_resumable
 
     for _, drill in list_resumable(drills_home()):

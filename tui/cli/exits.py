@@ -1,4 +1,4 @@
-"""Exit codes and one-line error reporting."""
+"""The exit codes of all commands, and their one-line error messages. `tui.cli` lists the meaning of each code."""
 
 from __future__ import annotations
 

@@ -139,6 +139,7 @@ class _HeadlessRun:
 
     @property
     def is_kept(self) -> bool:
+        """Whether the lab is still running and will outlive this command, because of `--keep`."""
         return self.reporter.view.kept and not self.is_closed
 
     def derive_verdict(self) -> RunVerdict:

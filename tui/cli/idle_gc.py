@@ -1,4 +1,4 @@
-"""Runs full garbage collection while input is idle.
+"""Runs the dashboard's full garbage collections while input is idle, so that they do not delay a key press.
 
 A full collection takes 40 ms. Python triggers one after many allocations, which is typically just after a key press has
 drawn a new frame.

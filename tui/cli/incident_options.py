@@ -1,8 +1,10 @@
 """Options and helpers shared by the incident commands.
 
-A slug is an incident's name, such as "stale-lock-holder". A backend is a server that an incident uses, such as Redis.
+A *slug* is an incident's name, such as "stale-lock-holder". A *backend* is a server that an incident uses, such as
+Redis. The *time scale* (`--scale`) multiplies all of an incident's durations.
 
-Verdicts map to exit codes: PASS 0, FAIL 1, VACUOUS 3, ERROR 4. For several runs, the most severe one applies.
+Verdicts map to exit codes: PASS 0, FAIL 1, VACUOUS (the run proved nothing) 3, ERROR 4. For several runs, the most
+severe verdict applies.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reads lines asynchronously from a terminal, a pipe or a file.
+"""Reads lines asynchronously from a terminal, a pipe or a file, for the commands that have a text prompt.
 
 Reading never blocks the event loop, and never makes the descriptor non-blocking, because other processes may share the
 terminal.

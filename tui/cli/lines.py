@@ -46,7 +46,7 @@ POLL_INTERVAL_S = 0.1
 WELCOME = (
     "Type a command and press enter. Type 'help' to list the commands, or enter an empty line for the cluster status."
 )
-# The words that the client handles itself: word -> (function that builds the output, description for the help).
+# The *queries*, which the client answers without the lab: word -> (function that builds the output, help text).
 QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     "": (plain_text.describe_status, "the cluster status. You can also type 'status'"),
     "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),

@@ -1,4 +1,8 @@
-"""`faultline matrix SLUG`: measure the effect of each of an incident's mitigations in isolation."""
+"""`faultline matrix SLUG`: measure the effect of each of an incident's mitigations in isolation.
+
+A *mitigation* changes one setting of the incident's broken variant. The *minimal fix* is the smallest set of such
+changes that fixes the incident.
+"""
 
 from __future__ import annotations
 

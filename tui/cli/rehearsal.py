@@ -1,8 +1,10 @@
 """`faultline demo --rehearse`: run and record the demo's incidents without the UI.
 
-As in the demo, each run's processes start in advance and its workload starts later. A rehearsal checks the verdicts and
-measures how long the audience would wait: until the broken run is ready, and from its verdict until the fixed run is
-ready.
+As in the demo, each run's processes start in advance, and the run is *ready* when it only waits for its workload to
+start. A rehearsal checks the verdicts, and measures the two delays that the audience would notice:
+
+- from the start until the broken run is ready;
+- from the broken run's verdict until the fixed run is ready.
 """
 
 from __future__ import annotations

@@ -16,7 +16,11 @@ from tui.modes.lab.panes.plain_text import plain
 
 
 class RunAnnouncer:
-    """Prints a sentence when a run changes phase, a fault starts or ends, or the vulnerable window opens or closes."""
+    """Prints a sentence when a run changes phase, a fault starts or ends, or the vulnerable window opens or closes.
+
+    The *vulnerable window* is the period in which a fault can cause the failure. `side` is the run's key in
+    `IncidentView.runs`, which holds the broken and the fixed run.
+    """
 
     def __init__(self, side: str) -> None:
         self._side = side

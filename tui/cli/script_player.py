@@ -1,6 +1,7 @@
 """Submits the lines of a script to a live session at their times, and records them in a `ScriptTracker`.
 
-Time zero is the moment at which all nodes are up and a leader is known.
+The script is the one given to `faultline live --script`. Its times count from *time zero*, the moment at which all
+nodes are up and a leader is known.
 """
 
 from __future__ import annotations

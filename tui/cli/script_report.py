@@ -1,4 +1,4 @@
-"""Formats the `script` entries of a `live` or `sim` report as text."""
+"""Formats the result of each `--script` line as text, from the `script` entries of a `live` or `sim` JSON report."""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
 """`faultline sim`: run and check a simulated cluster for many seeds, or replay a failing run.
 
+Each seed gives one deterministic run, and a *sweep* runs a range of seeds. A failing run is saved as a *repro* file,
+which `--repro` replays.
+
 Invariants:
 - Progress goes to standard error and the report to standard output.
 - Exit code 1 means that a violation was found or reproduced; 3 means that nothing was exercised or that a check was

@@ -1,4 +1,8 @@
-"""`faultline sim --repro`: replay a saved run. If it diverges, report the stored violation and search for it."""
+"""`faultline sim --repro`: replay a failing run that `sim` saved as a repro file.
+
+If the simulator has changed since, the replay may differ from the saved run and miss its violation. The command then
+reports the saved violation, and searches other seeds for a run that fails the same check.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,14 @@ from tui.cli.repro_files import describe_divergence, has_usable_recording, load_
 
 
 class _Finding(msgspec.Struct, frozen=True):
-    """A violation in a report. An empty `monitor` means that there was none."""
+    """A violation in a report.
+
+    Attributes:
+        monitor: The name of the check that failed, or "" if there was no violation.
+        evidence: The description of the violation.
+        witness: The records that prove the violation, as lines of text.
+        at_step: The simulation step of the violation.
+    """
 
     monitor: str = ""
     evidence: str = ""

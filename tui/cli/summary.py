@@ -112,7 +112,7 @@ def _operations(ops: Mapping[str, int]) -> str:
 
 
 def _tuning_rows(report: dict[str, Any]) -> list[Row]:
-    """Return three rows per tuning period, or none if the run used the profile's values throughout."""
+    """Return three rows for each period with constant `tune` settings, or none if the run never used any."""
     periods = report["tunings"]
     if len(periods) < 2 and not report.get("set"):
         return []

@@ -1,4 +1,7 @@
-"""Locates the user's state and configuration files."""
+"""Locates the user's state and configuration files for the command-line commands.
+
+The `*_home` functions have a side effect: they create the user's state directory if it is missing.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,11 @@ from pathlib import Path
 
 
 def runs_home() -> Path:
-    """Return the directory for incident runs. Without a writable home, use one next to the labs' run directories."""
+    """Create and return the directory for incident runs, which is `runs` in the user's state directory.
+
+    If that is not writable, use a sibling of the labs' base directory, named with the suffix `-runs` (see
+    `cluster.processes.rundir.base_dir`).
+    """
     from cluster.processes.rundir import base_dir
 
     home = _state_path()
@@ -17,19 +24,19 @@ def runs_home() -> Path:
 
 
 def state_home() -> Path | None:
-    """Return the user's state directory, or None if it is unavailable or not writable."""
+    """Create and return the user's state directory. Return None if it is unavailable or not writable."""
     home = _state_path()
     return home if home is not None and _writable(home) else None
 
 
 def drills_home() -> Path | None:
-    """Return the directory of saved drills."""
+    """Return the path of the directory of saved drills, or None without a state directory."""
     home = state_home()
     return home / "drills" if home is not None else None
 
 
 def effects_home() -> Path | None:
-    """Return the directory of the mitigation effects measured by `matrix --save`."""
+    """Return the directory of the mitigation effects saved by `matrix --save`, or None without a state directory."""
     home = state_home()
     return home / "effects" if home is not None else None
 
@@ -62,6 +69,7 @@ def _user_dir(folder_of: Callable[[str], Path]) -> Path | None:
 
 
 def _writable(path: Path) -> bool:
+    """Create the directory if it is missing, and return whether it is writable."""
     with suppress(OSError):
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
     return os.access(path, os.W_OK)

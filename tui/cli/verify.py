@@ -1,4 +1,4 @@
-"""`faultline verify RUN_DIR`: rerun the oracle on the records of a finished incident run."""
+"""`faultline verify RUN_DIR`: recompute the verdict of a finished incident run from the records in its directory."""
 
 from __future__ import annotations
 

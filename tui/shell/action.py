@@ -27,12 +27,13 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         keys: The keys, by their names in Textual.
         fallback_keys: Further keys, which apply only where no other action has them.
         key_label: The key as it is written on screen.
-        scope: The action exists while the current mode's `Mode.scopes` contains this name.
+        scope: The set of keys that the action belongs to (see `tui.shell.keys`). The key is active while the current
+            mode's `Mode.scopes` contains this name.
         group: The help topic. The actions of `TAB_GROUP` also appear as tabs in the title bar.
         order: The sort key within the topic. Ties keep their declaration order, the shell's actions first.
         label: The name in the footer, the help and the palette.
-        command: The template of the command that the action sends, or "". `{T}` is the target. The command's verb
-            supplies the default help text and the danger level.
+        command: The template of the lab command that the action sends, or "". `{T}` is the target. The command's
+            verb (its first word) supplies the default help text and the danger level.
         description: The help text, or "" to use that of the command.
         danger_override: The danger level (see `Verb.danger`) of an action that can lead to one of several commands.
         role: Who may use it: "all", "operator" (a client that may send commands), "observer", "replay" (the viewer

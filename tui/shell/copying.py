@@ -1,4 +1,4 @@
-"""Collects the text that the user asks to copy, as it is at that moment, and passes it to the clipboard."""
+"""Implements the dashboard's copy keys: collects a row, a pane, the screen or the mouse selection for the clipboard."""
 
 from __future__ import annotations
 
@@ -54,6 +54,7 @@ class CopyHandler:
     # ---- mouse selection --------------------------------------------------------------------------------------------
 
     def select(self, text: str) -> None:
+        """Record the text that the user selected with the mouse."""
         self._selected = text
         if text:
             self._dashboard.show_toast(f"{describe_length(text)} selected: press ctrl+c to copy")

@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 
 class PaneSize(Protocol):
-    """The width and height of a pane's content area."""
+    """The width (`cells`) and height (`lines_free`) of a pane's content area."""
 
     @property
     def cells(self) -> int: ...

@@ -1,4 +1,4 @@
-"""`FrameClock`: coalesces repaint requests and limits the frame rate of the whole screen.
+"""`FrameClock`: coalesces the dashboard's repaint requests and limits its frame rate.
 
 Invariants:
 - The first change after an idle period is painted immediately. Later changes share the next frame.

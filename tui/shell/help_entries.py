@@ -19,7 +19,9 @@ class HelpEntry(NamedTuple):
     """One entry of the help screen.
 
     Attributes:
-        action: The name of an action, or a colon and a command's verb.
+        action: The name of an action (a key binding), or for a command without a key, a colon and its name.
+        text: The help text.
+        allowed: Whether the user may use the key or command now.
         keywords: Words that the search matches, but that are not shown.
     """
 

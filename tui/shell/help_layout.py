@@ -1,4 +1,4 @@
-"""Rows of the help screen: keys by topic, and a legend for each screen.
+"""Lays out the help screen: the keys by topic, and the *legend*, which explains the symbols of the current screen.
 
 Legends take their symbols from the panes' glyph tables and use the same ASCII translation, so they match the panes
 with `--ascii` too.

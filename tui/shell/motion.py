@@ -6,7 +6,7 @@ panes are.
 Invariants:
 - With reduced motion, a cell changes at most four times a second, which is two flashes (WCAG 2.3.1 allows three).
 - A throttled update is delayed, never dropped. `Motion.has_delayed_update` signals that another frame is needed.
-- Changes to the set of nodes and to the frozen or closed state are shown immediately, because keys depend on them.
+- Changes to the set of nodes, and a lab that freezes or stops, are shown immediately, because keys depend on them.
 """
 
 from __future__ import annotations

@@ -168,7 +168,10 @@ def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
 
 
 class ConfirmScreen(ModalScreen[bool]):
-    """Shows the consequence of a command and asks for confirmation. If `typed` is set, the user must type it."""
+    """Shows the warning `sentence` about the command `text`, and asks for confirmation.
+
+    If `typed` is not empty, the user confirms by typing that word.
+    """
 
     AUTO_FOCUS = None
 

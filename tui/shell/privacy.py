@@ -1,4 +1,4 @@
-"""Redacts PIDs, user names and directories for presentation mode. The events themselves stay visible."""
+"""Hides PIDs, user names and directories while the dashboard is shown to an audience. No event is removed."""
 
 from __future__ import annotations
 

@@ -27,8 +27,12 @@ SHELL_COMMANDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit
 class CommandLine:
     """A command prompt with completion, a live preview and history.
 
-    `complete(text)` returns the complete lines that start with `text`, `preview(text)` returns the preview, and
-    `run_command(line)` runs the command.
+    The mode supplies the arguments:
+
+    - `verb` is the prompt's `Prompt.kind`, and `label()` returns its label.
+    - `complete(text)` returns the complete lines that start with `text`.
+    - `preview(text)` returns the lines to show below the prompt.
+    - `run_command(line)` runs the command.
     """
 
     def __init__(
@@ -84,7 +88,7 @@ class CommandLine:
 
 
 class PausePrompt:
-    """Prompts for the duration of a pause, and passes the resulting command to `submit`."""
+    """Asks how long to pause nodes, and passes the `pause` command to `submit`. `verb` is its `Prompt.kind`."""
 
     def __init__(self, store: Store, verb: str, submit: Callable[[str], None]) -> None:
         self._store = store

@@ -1,5 +1,7 @@
 """Quitting the dashboard: immediately if nothing would stop, otherwise after a dialog that says what would.
 
+A `QuitOption` is a button of that dialog that postpones quitting until some work has finished.
+
 Invariant: after a `QuitOption` was chosen, the dashboard quits only once the option reports that it is done.
 """
 
@@ -15,7 +17,7 @@ from tui.shell.quit_dialog import QuitScreen
 
 
 class Dashboard(Protocol):
-    """The parts of the app that quitting uses."""
+    """The parts of the app that quitting uses. `lost` is the error message if the session ended unexpectedly, or ""."""
 
     context: Context
     lost: str

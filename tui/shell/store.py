@@ -133,7 +133,7 @@ class Store:
             self._notify_listeners()
 
     def track_command(self, request: int, text: str) -> None:
-        """Record a sent command, so that its response can be matched by `request`."""
+        """Record a sent command under its request ID, so that its response can be matched to it."""
         self.set_ui_fields(is_new_user=False)
         self._pending_commands[request] = text
         while len(self._pending_commands) > UNANSWERED_COMMANDS_MAX:

@@ -24,7 +24,7 @@ from cluster.telemetry.events import (
     RumourLearned,
 )
 
-# The supervisor's events that result directly from a key press.
+# The events that a lab emits as the direct result of a key press.
 KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
 # Events that a healthy cluster emits constantly. Role changes, suspicions and violations have their own events.
 COUNTERS = (NodeState, AppliedMark, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)

@@ -1,4 +1,4 @@
-"""A fast path that writes the changed lines of panes directly, instead of compositing all widgets for every frame.
+"""Speeds up the dashboard's frames by writing only the changed lines of panes, bypassing Textual's compositor.
 
 Invariant: if anything other than whole lines of an uncovered pane has changed, Textual renders the frame.
 """

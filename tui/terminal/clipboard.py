@@ -1,4 +1,4 @@
-"""Copies text to the terminal's clipboard (OSC 52) or to a clipboard command.
+"""Copies text to the clipboard, with the terminal's OSC 52 escape sequence or with a command that the user configures.
 
 No terminal confirms that it accepted the text, so a copy is also saved to a file.
 """

@@ -1,4 +1,4 @@
-"""Reads the current frame and the pending layout work of a running app from Textual's internals."""
+"""Reads a running app's current frame and pending layout work from Textual's internals, for screenshots."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Compiles the hot-path modules with mypyc, and verifies the result against the Python sources.
+"""Implements `faultline compile`: compiles the hot-path modules with mypyc and verifies them against the sources.
 
 Invariants:
 - The sources are not modified: the compiler works on a copy. In a checkout, the build tools are installed from
@@ -78,7 +78,10 @@ class BuildResult(msgspec.Struct, frozen=True):
 
 
 def compile_modules(on_progress: Progress) -> BuildResult:
-    """Compile, verify and install the modules. Raise `EnvironmentFailed` on failure."""
+    """Compile, verify and install the modules.
+
+    Raise `EnvironmentFailed` if a tool is missing or fails, or if the build and the sources give different results.
+    """
     _require_compiler()
     target = native.build_directory()
     with _build_folder(target) as build_dir:

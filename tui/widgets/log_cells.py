@@ -1,7 +1,7 @@
 """Draws a node's Raft log with one cell per entry, and finds the entries that conflict with the leader's log.
 
-Nodes report their logs as runs of entries with the same term. Entries older than the first reported run are drawn as
-unknown. The styles `term.0` to `term.5` colour the terms, modulo six.
+A node reports its log in run-length form: each *run* (`TermRun`) is a sequence of entries with the same term. Entries
+older than the first reported run are drawn as unknown. The styles `term.0` to `term.5` colour the terms, modulo six.
 """
 
 from __future__ import annotations
@@ -54,7 +54,10 @@ def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int |
 def entry_spans(
     state: NodeState, first: int, cells: int, overwritten_from: int | None, *, ascii: bool = False
 ) -> list[Span]:
-    """Draw up to `cells` entries from index `first`, and the commit mark. Conflicts start at `overwritten_from`."""
+    """Draw up to `cells` entries from index `first`, with a mark after the last committed entry.
+
+    `overwritten_from` is the first index that conflicts with the leader's log, or None.
+    """
     last = min(state.last_index, first + cells - 1)
     boundaries = {first, last + 1, state.commit + 1}
     boundaries.update(run.first_index for run in state.log)

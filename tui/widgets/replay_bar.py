@@ -28,7 +28,7 @@ _NEXT: Row = (("   n ", "key"), (" ", ""))
 def timeline_rows(position: Position, ui: UiState, width: int) -> list[Row]:
     """Return the timeline: ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
 
-    Digits are terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
+    Digits are Raft terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
     """
     playing, paused = ">=" if ui.ascii else "▶‖"
     lead = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "

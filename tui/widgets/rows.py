@@ -44,7 +44,7 @@ class RowPane(Widget):
     can_focus = False
 
     class Clicked(Message):
-        """A click, with the text of the row and the position in the pane."""
+        """A click, with the text of the row and the position in the pane. `times` is 2 for a double click."""
 
         def __init__(self, pane: str, text: str, column: int, line: int, times: int) -> None:
             super().__init__()

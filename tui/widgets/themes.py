@@ -3,7 +3,8 @@
 Invariants:
 - Rows contain style names, never colours. An unknown name gets the base style, and a test detects it.
 - Hues come from the Okabe-Ito palette, which is colour-blind safe. State is shown by shape and letter as well.
-- Suspicion levels use cividis. Contrast rises with each level, so they are readable without hue and in 256 colours.
+- The failure detector's suspicion levels (φ) use the cividis colour map. Contrast rises with each level, so the levels
+  are readable without hue and in 256 colours.
 - Text and glyphs have a contrast of at least `MIN_CONTRAST`, also under the cursor and on badges. A colour with less
   is adjusted minimally. Lines are exempt, and disabled keys have a lower minimum.
 """
@@ -275,7 +276,7 @@ def _blend_to_contrast(colour: Color, background: Color, min_contrast: float) ->
     return next(mixed for mixed in steps if contrast(mixed, background) >= min_contrast)
 
 
-# The minimum contrast of each suspicion level. It rises with the level, and a conviction is as readable as text.
+# The minimum contrast of each suspicion level. It rises with the level, and a suspected node is as readable as text.
 _CONTRAST_BY_LEVEL = (1.0, 1.2, 1.5, 1.9, 2.4, 3.0, 3.7, 4.6, 5.6, 6.8)
 
 

@@ -1,4 +1,4 @@
-"""Measures the CPU use and input latency of the debugger's timeline on a live cluster.
+"""Measures the CPU use and input latency of the timeline in `faultline debug --live`, for `bench dashboard`.
 
 There are three phases: watching the running cluster, stepping through messages, and holding down an arrow key.
 """
@@ -86,7 +86,7 @@ def measure_time_screen(
 def _seek_steady_traffic(terminal: Terminal) -> str:
     """Go to the end of the run, and return the arrow key that scrolls through thousands of rows of steady traffic.
 
-    These rows are collapsed, and are expanded here, unless the cluster froze in the middle of the traffic.
+    The timeline collapses such traffic into one row. If the run ends with a collapsed row, expand it first.
     """
     terminal.type(END)
     terminal.read_for(THINK_S)  # the screen may still show an earlier collapsed row as selected

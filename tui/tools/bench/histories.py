@@ -1,4 +1,4 @@
-"""Generates reproducible histories from a correct store, as input for the linearizability checker."""
+"""Generates the input of `bench check`: reproducible histories of client operations on a correct key-value store."""
 
 from __future__ import annotations
 

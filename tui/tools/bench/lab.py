@@ -19,7 +19,7 @@ EventListener = Callable[[Event], None]
 
 
 class BenchLab:
-    """A live lab. A background task folds its events into `view` and wakes the callers of `until`."""
+    """A connection to a live lab. A background task applies the lab's events to `view` and wakes waiting callers."""
 
     def __init__(self, session: LiveSession, tasks: asyncio.TaskGroup) -> None:
         self._session = session
@@ -30,6 +30,7 @@ class BenchLab:
 
     @classmethod
     async def open(cls, spec: LabSpec, tasks: asyncio.TaskGroup) -> BenchLab:
+        """Start a lab and connect to it. The task that receives its events runs in `tasks`."""
         return cls(await LiveSession.open(spec, "bench"), tasks)
 
     async def _receive_events(self) -> None:
@@ -40,19 +41,23 @@ class BenchLab:
             self._view_changed.set()
 
     def listen(self, on_event: EventListener) -> None:
-        """Pass each later event to a callback, before it is folded into `view`."""
+        """Pass each later event to `on_event` before it is applied to `view`. Replaces the previous callback."""
         self._listener = on_event
 
     async def submit(self, text: str) -> None:
         await self._session.submit(text)
 
     async def until(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> None:
-        """Wait until `holds(view)`. Raise `EnvironmentFailed`, naming `what`, on a timeout or if the lab stops."""
+        """Wait like `wait_for`, but raise `EnvironmentFailed` on a timeout too."""
         if not await self.wait_for(holds, what, within_s):
             raise EnvironmentFailed(f"timed out after {within_s:g} s waiting for {what}")
 
     async def wait_for(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> bool:
-        """Wait like `until`, but return False on a timeout."""
+        """Wait until `holds(view)` is true. Return False if that takes more than `within_s` seconds.
+
+        Raise `EnvironmentFailed` if the lab has already stopped; `what` names the condition in the message. A lab that
+        stops during the wait may show up only as a timeout.
+        """
         try:
             async with asyncio.timeout(within_s):
                 while not holds(self.view):
@@ -65,4 +70,5 @@ class BenchLab:
         return True
 
     async def close(self) -> None:
+        """Stop the lab and disconnect."""
         await self._session.close(end=True)

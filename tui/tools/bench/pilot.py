@@ -1,4 +1,4 @@
-"""Drives a real dashboard in a pseudo-terminal, and times its startup and its response to keys.
+"""Drives a real dashboard in a pseudo-terminal for `bench dashboard`, and times its startup and its response to keys.
 
 Effects are detected only from the screen contents, as a user would see them.
 """
@@ -82,10 +82,10 @@ class Pilot:
 
 
 def press(terminal: Terminal, keys: str, sight: ScreenCondition) -> float | None:
-    """Type `keys`, and return the ms from the last key until `sight` holds, or None on a timeout.
+    """Type `keys`, and return the ms from the last key until the screen meets the condition `sight`.
 
-    An escape sequence counts as one key. Raises `EnvironmentFailed` if `sight` already holds before the last key
-    and does not clear.
+    Return None on a timeout. An escape sequence counts as one key. Raise `EnvironmentFailed` if the screen already
+    meets the condition before the last key, and continues to.
     """
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:

@@ -1,4 +1,4 @@
-"""Measures the CPU time of a dashboard's processes, by role.
+"""Measures the CPU time of a dashboard and its lab, by process role, for `bench dashboard`.
 
 CPU time is the kernel's count of user and system time for all threads. The CPU use of unrelated processes is reported
 too, because it affects latencies.
@@ -17,8 +17,8 @@ ROLES = ("front", "supervisor", "zygote", "cluster")
 class Usage(msgspec.Struct, frozen=True):
     """CPU seconds used so far, by role.
 
-    "front" is the UI process, "cluster" is the nodes and workload clients, "bench" is this process, and "others" is
-    the rest of the machine.
+    "front" is the UI process, "supervisor" manages the lab, "zygote" forks the lab's processes, "cluster" is the nodes
+    and workload clients, "bench" is this process, and "others" is the rest of the machine.
     """
 
     at_s: float

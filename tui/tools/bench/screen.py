@@ -1,4 +1,4 @@
-"""A minimal terminal emulator, sufficient to detect text on the screen.
+"""A minimal terminal emulator, with which benchmarks detect text on the dashboard's screen.
 
 It ignores colours and unsupported sequences. Each character occupies one cell, which is true of all dashboard glyphs.
 """

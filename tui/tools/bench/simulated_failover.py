@@ -1,4 +1,4 @@
-"""Measures failover time in the simulator, for different election timeout ranges.
+"""Measures leader failover time in the simulator, for the election timeout ranges of `bench failover`.
 
 The simulator runs the same Raft core as real nodes, with a one-way network latency of 0.2 to 0.3 ms and a disk latency
 of 0.1 ms. The seed determines where between two heartbeats the leader fails.
@@ -22,7 +22,10 @@ STEPS_MAX: Final = 5_000_000
 
 
 def failover_us(loss: str, width_ms: tuple[int, int], seed: int, nodes: int) -> Micros:
-    """Return the time from the leader's `loss` ("crash" or "pause") to the next leader, at most `FAILOVER_MAX_US`."""
+    """Return the time from the leader's failure to the next leader, at most `FAILOVER_MAX_US`.
+
+    `loss` is the kind of failure, "crash" or "pause". `width_ms` is the minimum and the maximum election timeout.
+    """
     least, most = (bound * MS for bound in width_ms)
     at_us = SETTLED_US + random.Random(seed).randrange(least)
     schedule = (f"at {at_us / SECOND:.6f} {loss} leader for 60s",)

@@ -1,4 +1,4 @@
-"""Runs a program in a pseudo-terminal, sends it keys, and times its output.
+"""Runs a program in a pseudo-terminal, sends it keys, and times its output, for the dashboard's benchmarks.
 
 Invariants:
 - Output is read during every wait, because a full terminal buffer would block the program.
@@ -64,9 +64,9 @@ class Terminal:
         return at_s
 
     def until(self, sight: ScreenCondition, within_s: float) -> float | None:
-        """Wait until `sight` holds, and return the arrival time of the output that caused it.
+        """Wait until the screen meets the condition `sight`, and return the arrival time of the output that met it.
 
-        Returns the current time if it already holds, and None on a timeout or if the program exits.
+        Return the current time if the condition is already met, and None on a timeout or if the program exits.
         """
         deadline_s = time.monotonic() + within_s
         at_s = time.monotonic()

@@ -1,7 +1,9 @@
-"""The list of screenshots, and the cluster runs from which they are taken.
+"""Declares the screenshots that `faultline screenshots` generates, and the cluster runs from which they are taken.
 
-Run scripts use the normal command grammar. They select voters by role, because the leader differs between runs, and
-non-voters by name.
+Every `size` is a terminal size in (columns, rows), and `keys` are pressed before the capture.
+
+The scripts of the runs have the syntax of `faultline live --script`. They select voters by role, because the leader
+differs between runs, and non-voters by name.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ LARGE = (200, 50)
 
 
 class Run(NamedTuple):
-    """A lab that runs `script` and is recorded for `seconds`."""
+    """A lab that runs `script` and is recorded for `seconds`. Several screenshots can share the recording."""
 
     name: str
     nodes: int
@@ -29,7 +31,7 @@ class Run(NamedTuple):
 
 
 class Shot(NamedTuple):
-    """A screenshot from a recorded run.
+    """A screenshot of the dashboard, taken from the recording of a `Run`.
 
     Attributes:
         run: The name of the `Run`.
@@ -126,7 +128,7 @@ DRILL_SHOT = DrillShot("drill", "stale-lock-holder", MEDIUM, 7, 2)
 
 
 class DebugShot(NamedTuple):
-    """A simulated run with only the scheduled faults, shown in the debugger."""
+    """A screenshot of the debugger on a simulated run with no random faults. `schedule` has its fault script."""
 
     name: str
     seed: int

@@ -75,7 +75,7 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
 
 
 def split_view(view: ClusterView) -> bool:
-    """Check for a partition with as many distinct membership views as sides."""
+    """Check for a partition in which the number of distinct opinions on which nodes are up equals that of its sides."""
     return len(view.sides) > 1 and live_set_count(view) == len(view.sides)
 
 

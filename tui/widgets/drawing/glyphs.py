@@ -3,7 +3,7 @@
 Invariants:
 - Every glyph is one cell wide in every terminal, so `len` gives the width. Glyphs that some fonts draw wide
   (⚠ ⏸ ⏱ ✂) are not used.
-- A pane uses style names, never colours: those in `STYLES` and the families listed above it.
+- A pane uses style names, never colours: the keys of `STYLES`, and the computed names in the comment on `STYLES`.
 
 Two names can be combined, as in `leader+cursor`. The second is layered over the first.
 """

@@ -1,5 +1,8 @@
 """The display state of each node, and the shape and letter that represent it.
 
+The display state combines the process state with the Raft role. "stale" is a node that still reports itself as the
+leader of an older term, and "dead" is a node whose process is down.
+
 Invariant: a state is shown by shape and letter, never by colour alone, in ASCII too.
 """
 

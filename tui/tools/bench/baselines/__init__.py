@@ -1,1 +1,1 @@
-"""Adapters that run the same write load against faultline and the baseline systems."""
+"""Adapters with which `bench raft` runs one write load against faultline and other Raft systems, its *baselines*."""

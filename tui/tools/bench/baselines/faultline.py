@@ -30,7 +30,7 @@ STATE_INTERVAL_US: Final = 100 * MS
 
 
 class Faultline:
-    """A cluster of faultline nodes, started directly instead of through a zygote."""
+    """A cluster of faultline nodes, each started as a new process instead of being forked as in a lab."""
 
     name = "faultline"
 

@@ -1,4 +1,7 @@
-"""A minimal closed-loop load generator for unary gRPC calls over one HTTP/2 connection.
+"""A minimal gRPC load generator for the etcd baseline of `bench raft`.
+
+It keeps a fixed number of unary calls in flight over one HTTP/2 connection. Each such place is a *slot*, which starts
+its next call when the previous one ends (a closed loop).
 
 A general-purpose client uses more CPU per call than etcd does. This one supports a single method, encodes the header
 block and the messages in advance, and parses responses only far enough to detect the end of a call (RFC 9113 §4–6).

@@ -25,7 +25,14 @@ WARM_S: Final = 1.0
 
 
 class LoadResult(msgspec.Struct, frozen=True):
-    """One measurement. `server_cpu_s` covers all nodes. `load_cpu_s` is -1 if the load runs inside a node."""
+    """The result of one measurement, without its warm-up.
+
+    Attributes:
+        done: The number of successful puts.
+        latencies_us: The latency of each successful put.
+        server_cpu_s: The CPU time of all nodes.
+        load_cpu_s: The CPU time of the load generator, or -1 if the load runs inside a node.
+    """
 
     done: int
     failed: int
@@ -45,7 +52,7 @@ class BenchedSystem(Protocol):
         ...
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
-        """Warm up, then measure."""
+        """Keep `inflight` puts in flight, warm up, and then measure for `for_s` seconds."""
         ...
 
     async def stop(self) -> None:

@@ -1,4 +1,4 @@
-"""Times a closed-loop load that runs in this process."""
+"""Measures throughput, latency and CPU time for `bench raft`, when the load generator runs in this process."""
 
 from __future__ import annotations
 

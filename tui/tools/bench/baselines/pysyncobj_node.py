@@ -1,7 +1,11 @@
-"""A script that runs one PySyncObj node, controlled by JSON lines on standard input and output.
+"""A script that runs one node of PySyncObj, a Raft library that `bench raft` compares faultline with.
 
-- `{"do": "status"}` returns `{"leads": bool}`.
-- `{"do": "load", "inflight": n, "for_s": s}` returns three lines: `{"warm": true}`, `{"over": true}` and the results.
+The only argument is a JSON object with the node's `address`, the addresses of the `others`, and PySyncObj's `settings`.
+The benchmark sends requests as JSON lines on standard input, and reads the responses from standard output:
+
+- `{"do": "status"}` returns `{"leads": bool}`, which is true on the leader.
+- `{"do": "load", "inflight": n, "for_s": s}` keeps n puts in flight and measures for s seconds. It returns three lines:
+  `{"warm": true}` after the warm-up, `{"over": true}` after the measurement, and then the results.
 """
 
 from __future__ import annotations
@@ -48,6 +52,8 @@ class Loop:
         self.store.put(key, VALUE, callback=self._answer(time.perf_counter_ns()))
 
     def _answer(self, sent_ns: int) -> Callable[[object, object], None]:
+        """Return the completion callback of a put, which records the result and starts the next put."""
+
         def answered(_: object, reason: object) -> None:
             if self.counting and reason == FAIL_REASON.SUCCESS:
                 self.done += 1
@@ -60,6 +66,7 @@ class Loop:
         return answered
 
     def run(self, inflight: int, for_s: float) -> dict[str, Any]:
+        """Start `inflight` puts, warm up, measure for `for_s` seconds, and return the counts and latencies."""
         stop = threading.Event()
         for _ in range(inflight):
             self.put()

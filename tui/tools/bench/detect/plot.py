@@ -1,4 +1,7 @@
-"""Plots false positives against detection time as text, with logarithmic axes and one letter per detector."""
+"""Draws the text plot of `bench detect`: false positives against detection time, on logarithmic axes.
+
+Each point is one setting of a failure detector, marked with that detector's letter.
+"""
 
 from __future__ import annotations
 

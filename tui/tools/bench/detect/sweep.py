@@ -1,4 +1,8 @@
-"""Computes detection time and false positives for each failure detector over a range of settings."""
+"""Computes the results of `bench detect`: detection time and false positives for each failure detector and setting.
+
+The settings are the thresholds of the φ (phi accrual) detectors and the timeouts of the fixed-timeout detector. All are
+evaluated on the heartbeats of one simulated trial (see `silences`).
+"""
 
 from __future__ import annotations
 
@@ -25,7 +29,7 @@ class SettingResult(msgspec.Struct, frozen=True):
         field: The `tune` field that varies for this detector: "timeout" for the fixed timeout, otherwise "threshold".
         value: The value of that field, as `tune` accepts it.
         is_current: Whether a lab with the same options starts with this detector and value.
-        false_positives: The convictions of nodes that had not crashed, summed over all observers.
+        false_positives: How often a node that had not crashed was suspected, summed over all observing nodes.
     """
 
     detector: str

@@ -1,4 +1,7 @@
-"""Measures the spread of rumors among real node processes, using the lab's `tune`, `loss` and `rumor` commands."""
+"""Measures the spread of rumors among real node processes, for `bench gossip`.
+
+It drives a lab with the `tune`, `loss` and `rumor` commands. `results` defines cases, trials and rounds.
+"""
 
 from __future__ import annotations
 

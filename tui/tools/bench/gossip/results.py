@@ -1,4 +1,8 @@
-"""The cases and results of `bench gossip`, and the expected number of rounds for each case."""
+"""The cases and results of `bench gossip`, and the expected number of rounds for each case.
+
+A *trial* starts one rumor and waits until every node has it. A *round* is one gossip interval, and the *fan-out* is the
+number of peers that a node contacts per round.
+"""
 
 from __future__ import annotations
 

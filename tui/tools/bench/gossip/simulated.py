@@ -1,4 +1,4 @@
-"""Measures the spread of rumors in a simulated gossip cluster."""
+"""Measures the spread of rumors in a simulated cluster, for `bench gossip`. `results` defines cases and trials."""
 
 from __future__ import annotations
 

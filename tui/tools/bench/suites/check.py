@@ -65,7 +65,16 @@ LOADS = (
 
 
 class CheckTimes(msgspec.Struct, frozen=True):
-    """The CPU times, search steps and verdicts for one history, before and after corrupting a read."""
+    """The results for one history, before and after corrupting a read. All times are CPU times.
+
+    Attributes:
+        read_ms: The time to parse the history.
+        judge_ms: The time to check the original history.
+        steps: The search steps of that check.
+        verdict: The verdict on the original history.
+        falsified_ms: The time to corrupt and check the history.
+        falsified: The verdict on the corrupted history.
+    """
 
     read_ms: float
     judge_ms: float
