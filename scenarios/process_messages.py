@@ -1,6 +1,7 @@
 """The control messages between the runner and an incident's processes, sent as frames over the run's Unix socket.
 
-The runner is the process that orchestrates a run (`scenarios.run`). The other end is `scenarios.kit.process`.
+The runner is the process that orchestrates a run (`scenarios.run`). The other end is `scenarios.kit.process`. A
+failpoint is a named place in a process's code at which a fault can be injected, and a hit is one pass through it.
 
 Invariant: a process that loses its connection to the runner writes no more records and exits.
 """

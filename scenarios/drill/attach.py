@@ -215,7 +215,7 @@ class RunningDrill(msgspec.Struct, frozen=True, order=True):
 
     @property
     def address(self) -> str:
-        """Return the address to connect to. Raises `OSError`."""
+        """The address to connect to. Raise `OSError` if the directory for named sockets is unusable."""
         return named_socket_address(self.socket_name)
 
 

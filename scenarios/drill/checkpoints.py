@@ -1,7 +1,7 @@
 """Checkpoints a running drill, so that it can be resumed after its terminal, process or machine is lost.
 
 An interrupted drill stays resumable for a few minutes (`history.list_resumable`). After that, only its completed
-batches are reported.
+batches (runs of the service's workload) are reported.
 
 Invariants:
 - A drill that ends normally, or that the trainee quits, leaves no checkpoint.

@@ -1,4 +1,4 @@
-"""Completion and inline help for the on-call console's command line.
+"""Tab completion and inline help for the command line at which a drill's trainee types actions and queries.
 
 The functions are pure. The commands are those of `drill --lines` and of scripts (see `actions` and `queries`).
 """

@@ -1,4 +1,8 @@
-"""The on-call console: validates and performs the trainee's actions, whether typed or scripted."""
+"""The on-call console of a drill: validates and performs the trainee's actions, whether typed or scripted.
+
+A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
+`Driver` runs the service, and the `Journal` records what happens in the drill.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 Numbers come from the drill's log and score, and explanations from the incident spec. The post-mortem marks the parts
 that the trainee has to write with TODO.
+
+A batch is one run of the service's workload; it is clean if it had no violations and served enough requests. A release
+is a setting change that the trainee did not make. The served share is the completed work relative to the fixed variant.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Builds the spec, plan and session for either kind of drill: an incident, or a fault in the lab cluster."""
+"""Builds the spec, plan and session (`DrillSession`) of an on-call drill.
+
+There are two kinds of drill: an incident from the catalog, and the lab drill, a fault in a five-node Raft cluster.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
 
 
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
-    """Plan a drill. `batches` limits the number of batches; 0 uses the level's default."""
+    """Plan a drill at the difficulty `level`. `batches` limits the runs of the workload; 0 uses the level's default."""
     if spec.slug == faults.LAB:
         return faults.plan_lab_drill(seed, level, batches)
     measured = load_shipped(spec.slug)

@@ -1,6 +1,7 @@
-"""Stores drills, one JSON file each, and schedules when each incident is due for practice again.
+"""Stores on-call drills, one JSON file each, and schedules when each incident is due for practice again.
 
-The schedule uses spaced, interleaved repetition: each success lengthens the interval, and incident families alternate.
+The schedule uses spaced repetition: each success lengthens the interval (`REVIEW_INTERVAL_DAYS`). Consecutive drills
+also alternate between families, the groups of incidents on one topic.
 
 Invariant: a saved drill stays readable in every later release (see `FORMAT`). A file from a newer release is rejected
 with a one-line error, never partly read.
@@ -98,7 +99,10 @@ class _Version(msgspec.Struct, frozen=True):
 
 
 def save(folder: Path, drill: SavedDrill) -> Path:
-    """Save a drill, prune the history to `SAVED_DRILLS_MAX`, and return the path. May raise `EnvironmentFailed`."""
+    """Save a drill, prune the history to `SAVED_DRILLS_MAX`, and return the path.
+
+    Raise `EnvironmentFailed` if the file cannot be written.
+    """
     path = folder / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(drill.at_s))}-{drill.log.plan.slug}.json"
     write(path, drill)
     for old in sorted(folder.glob("*-*-*.json"))[:-SAVED_DRILLS_MAX]:

@@ -1,4 +1,4 @@
-"""Invitations from an instructor who has chosen an incident and waits for a trainee.
+"""Invitations to an on-call drill, from an instructor who has chosen an incident and waits for a trainee.
 
 The trainee learns only a seed, not the incident's name. An invitation is encoded in the name of a socket
 (`cluster.runtime.platform.named_socket`), so it disappears with the instructor's process.
@@ -20,7 +20,7 @@ _NAME: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
 
 
 class Invitation(msgspec.Struct, frozen=True):
-    """The parameters of the offered drill. `batches` limits the number of batches; 0 uses the level's default."""
+    """The offered drill. `level` is its difficulty. `batches` limits the runs of the workload; 0 uses the default."""
 
     seed: int
     level: int

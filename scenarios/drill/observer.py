@@ -1,4 +1,6 @@
-"""Converts the records of an incident run into what the trainee can observe, during the run and afterwards.
+"""Converts the records of an incident run into what a drill's trainee can observe, during the run and afterwards.
+
+The result is a `BatchObservation`: log lines, process states and event counts. Each batch of a drill is one run.
 
 Invariant: link proxies, failpoints and other traces of fault injection are hidden.
 """

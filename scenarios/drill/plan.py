@@ -1,12 +1,11 @@
 """Plans an on-call drill from an incident spec, a seed and a difficulty level.
 
-A plan lists the batches to run, the candidate root causes to offer, and the releases. A release is a setting change
-that the trainee did not make, like a deployment by another team.
+A plan lists the batches to run, the candidate root causes to offer, and the releases. A batch is one run of the
+service's workload. A release is a setting change that the trainee did not make, like a deployment by another team.
 
 Invariants:
 - The same incident spec, seed and level give the same plan.
-- A batch is an ordinary run of the incident. Baseline batches come first and have no faults. All later batches are
-  affected, so the incident never ends by itself.
+- Baseline batches come first and have no faults. The incident affects all later batches, so it never ends by itself.
 - Around the start of the incident, releases change settings that were measured to have no effect. They teach that a
   recent change is not necessarily the cause.
 """

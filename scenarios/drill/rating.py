@@ -1,4 +1,4 @@
-"""The rating that the debrief gives to each setting change, from "full fix" to "worsens impact"."""
+"""The rating that a drill's debrief gives to each setting change, from "full fix" to "worsens impact"."""
 
 from __future__ import annotations
 

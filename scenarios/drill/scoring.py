@@ -1,7 +1,8 @@
 """Defines the log of a drill, and computes the trainee's score as a pure function of the log and the incident spec.
 
 The log holds the alerts, the trainee's actions and the result of each batch (one run of the service's workload). The
-score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
+score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page. A batch is
+affected if it ran after the incident started, and clean if it had no violations and served enough requests.
 
 Invariants:
 - Batches that started before the trainee could have read the page do not count against the trainee.
@@ -81,7 +82,7 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def no_impact(self) -> bool:
-        """Whether the verdict shows no impact. VACUOUS counts, since removing the trigger is a valid mitigation."""
+        """Whether the verdict shows no impact. VACUOUS (not triggered) counts: removing the trigger is a mitigation."""
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property

@@ -1,5 +1,8 @@
 """Selects the incident for a blind drill, in which the incident's name is hidden until the debrief.
 
+The choice follows the spaced repetition schedule in `scenarios.drill.history`: an incident is due again some days after
+its last drill. A family is a group of incidents on one topic, such as convergence (`family` in the incident spec).
+
 Invariant: without a drill history, the seed alone determines the incident. One number therefore gives a whole class
 the same drill without revealing its name.
 """
@@ -20,7 +23,7 @@ SEED_COUNT = 2**32
 def pick_incident(
     specs: Sequence[IncidentSpec], seed: int, drills: Sequence[SavedDrill] = (), now_s: float = 0.0
 ) -> IncidentSpec:
-    """Pick an incident from the seed. Incidents that are due for practice according to `drills` come first."""
+    """Pick an incident from the seed. With past `drills`, prefer incidents that are due at the Unix time `now_s`."""
     return next_due_incident(specs, drills, now_s, crc32(str(seed).encode()))
 
 

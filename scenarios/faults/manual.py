@@ -3,7 +3,7 @@
 A fault command becomes a `FaultStep`, which is injected and logged like a fault from the incident spec.
 
 Invariants:
-- A fault is logged only when the kernel, a link injector or the process confirms it.
+- A fault is logged only when it is confirmed by the kernel, the process, or the proxy or cluster that controls a link.
 - Every manual fault is marked as manual, so the run cannot be mistaken for an unmodified one.
 """
 

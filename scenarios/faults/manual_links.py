@@ -1,5 +1,7 @@
 """Executes the user's link fault commands during an incident run, and logs them like the spec's faults.
 
+A link is the network path from one process to another. Each command becomes a step (`FaultStep`), one fault of the run.
+
 Invariants:
 - A command is rejected with a one-line error if none of its links has a proxy or belongs to a built-in cluster.
 - Concurrent faults compose with each other and with the spec's, and each ends independently.

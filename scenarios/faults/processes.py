@@ -1,11 +1,11 @@
-"""Process faults: sends signals, and tracks the state changes that the kernel reports to the parent.
+"""Injects the process faults of an incident run: sends signals, and tracks the state changes that the kernel reports.
 
 A step is one fault of an incident run (`scenarios.faults.log`).
 
 Invariants:
 - A step is logged only when the kernel has reported the state change.
-- A process that several steps paused or killed is resumed or restarted when the last of them ends. A kill without a
-  duration does not block that: another step or the user may restart the process.
+- A process that several steps paused or killed is resumed or restarted when the last of those steps ends. A kill
+  without a duration is an exception: another step or the user may restart the process.
 - A stop or exit that no step requested is neither logged nor undone here.
 """
 

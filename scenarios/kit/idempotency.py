@@ -1,13 +1,15 @@
 """Server-side idempotency keys: store the request fingerprint, status and body for each key, and replay them.
 
+An effect is the operation that a request performs, such as a charge. A fingerprint is a hash of the request's fields.
+
 The design follows Stripe's idempotent requests (API v1) and the IETF draft on the Idempotency-Key header. The
 guarantees depend on the configuration:
 
 - Storage. A result stored in the effect's own transaction exists if and only if the effect does. With any other store
   (`memory`, `separate`, `redis`), a crash between the effect and storing its result lets a retry repeat the effect.
-- Concurrency. With `locks`, a request whose key is in progress gets 409 and `retry_after_ms`. Without it, both
-  requests find no result, and the later one overwrites the earlier one's (check-then-insert). With `unique` keys, the
-  later insert raises `KeyAlreadyUsed` instead, which rolls back its effect if they share a transaction.
+- Concurrency. With `locks`, a request whose key is in progress gets 409 and `retry_after_ms`. Without `locks`, two
+  concurrent requests both find no result, and the later one overwrites the earlier one's (check-then-insert). With
+  `unique` keys, the later insert raises `KeyAlreadyUsed` instead, which rolls back an effect in the same transaction.
 - Key reuse. If fingerprints are compared, reusing a key for a different request gets 422. Otherwise it silently gets
   the first request's result.
 
@@ -69,7 +71,7 @@ class Store(Protocol):
         """Return the result stored for `key`, or None."""
 
     async def keep(self, key: str, kept: StoredResult) -> None:
-        """Store a result after the effect, outside its transaction. May raise `KeyAlreadyUsed`."""
+        """Store a result outside the effect's transaction. With unique keys, a duplicate raises `KeyAlreadyUsed`."""
 
     async def forget(self, key: str) -> None:
         """Delete the result of an expired key."""
@@ -111,7 +113,7 @@ class SqlStore:
         self.keep_in_transaction(key, kept)  # autocommit: a transaction of its own
 
     def keep_in_transaction(self, key: str, kept: StoredResult) -> None:
-        """Store a result in the caller's open transaction. May raise `KeyAlreadyUsed`."""
+        """Store a result in the caller's open transaction. With `unique`, a duplicate key raises `KeyAlreadyUsed`."""
         try:
             self._db.execute(self._insert, (key, _encode(kept)))
         except sqlite3.IntegrityError:

@@ -1,4 +1,4 @@
-"""An observer process that dumps the run's Redis keys to its ledger, and then deletes them.
+"""An observer process that dumps the run's Redis keys to its ledger for the oracle to check, and then deletes them.
 
 It writes one `key` record (`key`, `value`, `left_ms`) per key, followed by a `dumped` record with the count.
 

@@ -1,7 +1,8 @@
 """The runtime of an incident process: its control connection to the runner, its records and its failpoints.
 
 A process module defines `async def main(process: Process)`, which `run` imports and awaits. The runner is the process
-that orchestrates the run. A process's trace is the file of events that it reports about itself.
+that orchestrates the run. A process's trace is the file of events that it reports about itself. A failpoint is a named
+place in its code at which the runner can have a fault injected.
 
 Invariants:
 - A trace event is written to its file before the runner is notified.

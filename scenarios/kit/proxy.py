@@ -1,15 +1,15 @@
 """A fault-injecting proxy process for one network link.
 
-It relays either raw bytes to a backend server, or the kit's RPC frames. It can also run in front of one member of a
-server group, where it treats the connections from each other member as a separate link.
+It relays either raw bytes to a backend server, or RPC frames (`scenarios.kit.rpc`) to another process. It can also run
+in front of one member of a cluster, where it treats the connections from each other member as a separate link.
 
 Process arguments:
     src, dst: The names of the link's endpoints.
     listen: A port on 127.0.0.1, or a Unix socket path.
     target: A port on 127.0.0.1, HOST:PORT, or a Unix socket path.
-    calls: Whether the traffic is the kit's RPC.
+    calls: Whether the traffic consists of RPC frames.
     delay_ms, jitter_ms: The latency of the healthy link.
-    callers: In front of a group member only: the PID file of each calling process, by name.
+    callers: In front of a cluster member only: the PID file of each calling process, by name.
 
 Invariants:
 - A partition is a black hole: nothing is forwarded and neither end gets an error. Only a reset closes connections.

@@ -1,9 +1,9 @@
-"""The delay queue for one direction of a proxied connection. Does no I/O.
+"""The queue with which the fault-injecting proxy delays the data in one direction of a connection. Does no I/O.
 
 Invariants:
 - Order is FIFO regardless of delays, as in a byte stream: a chunk with a shorter delay waits for earlier chunks.
 - During a partition nothing is released and nothing is lost, as when a network heals before a connection times out.
-- The owner bounds the queue by not reading from the sender while `full` is true.
+- The proxy bounds the queue by not reading from the sender while `full` is true.
 """
 
 from __future__ import annotations

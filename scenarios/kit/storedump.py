@@ -6,7 +6,7 @@ Process arguments: `nodes`, and `at_ms`, the delay after the start of the run. T
 
 For each node, the ledger gets one `held` record with the node's data, and one `removal` record for each peer that the
 node removed from the ring. A `held` record has these fields:
-    cells: A list of `[key, column, stamp, value]`.
+    cells: A list of `[key, column, write timestamp, value]`.
     from_ns: When reading began. Writes acknowledged later may be missing.
     fields: The number of live values, where a JSON object counts once per member.
 

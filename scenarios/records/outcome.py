@@ -1,4 +1,8 @@
-"""Value types for the result of a run, shared by the oracles, `verdict.json` and the user interfaces."""
+"""Value types for the result of an incident run, shared by the oracles, `verdict.json` and the user interfaces.
+
+An oracle is the module that checks an incident's records for violations. It also reports conditions, which show that
+the run exercised the failure. The verdict VACUOUS means that a condition was not met, so the run is inconclusive.
+"""
 
 from __future__ import annotations
 
@@ -29,6 +33,7 @@ class Evidence(msgspec.Struct, frozen=True):
     """One violation.
 
     Attributes:
+        rule: The name of the violated rule, such as "duplicate_charge".
         records: The locations of the records that show it, such as `ledger/payd.jsonl:12`.
         subjects: The identifiers that it concerns, such as an order ID, the most specific first. The dashboard keeps
             the table row of the first matching one visible. If omitted, they are parsed from the start of `text`.
@@ -84,7 +89,7 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
 
 
 class AlertFired(msgspec.Struct, frozen=True):
-    """An alert that fired. `at_s` counts from the start of the workload."""
+    """An alert that fired. `at_s` counts from the start of the workload, and `value` is the measured value."""
 
     name: str
     at_s: float

@@ -1,5 +1,7 @@
 """Reads and validates the raw records of a run directory, which are an oracle's only input.
 
+An oracle is the module of an incident (`oracle.py`) that checks a finished run for violations. The directory contains:
+
     version.json       the format version
     params.json        the run's parameters
     truth.json         the generated workload
@@ -80,7 +82,8 @@ class OracleResult(msgspec.Struct, frozen=True):
 
     Attributes:
         violations: Only definite violations. Work that is merely unfinished is late, not wrong.
-        coverage: Conditions that show that the run exercised the failure. If one is unmet, the run is VACUOUS.
+        coverage: Conditions that show that the run exercised the failure. If one is unmet, the verdict is VACUOUS
+            (inconclusive).
         metrics: Numbers for the run's report.
         fixed: Conditions that show that the fix took effect, such as a cached response or a rejected write.
         finished: Conditions that show that all work completed.

@@ -1,4 +1,4 @@
-"""Checks, before a run starts, that the servers given with `--backend` can support it.
+"""Checks, before an incident run starts, that the servers given with `--backend` can support the run.
 
 `--backend` replaces the servers that faultline would start, in one of two ways:
 - External servers (`--backend NAME=URL`) are already running. A run can only disrupt the connections to them.

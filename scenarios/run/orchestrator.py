@@ -1,4 +1,7 @@
-"""Drives one run through its phases: start servers, start processes, arm failpoints, run the workload, shut down.
+"""Drives one incident run through its phases: start servers and processes, arm failpoints, run the workload, shut down.
+
+A failpoint is a named place in a process's code; arming it makes the process inject a fault there. The operator is the
+user who enters commands during the run. All processes are forked by one parent, the zygote.
 
 Invariants:
 - The workload begins once all processes are ready and all failpoints are armed. A process that starts on a trace

@@ -61,14 +61,14 @@ class Proxies:
 
     @property
     def streams(self) -> frozenset[Pair]:
-        """The links that carry byte streams rather than the kit's RPCs."""
+        """The links that carry byte streams to a server, rather than RPCs (`scenarios.kit.rpc`)."""
         return frozenset(
             pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.link_proxy.pairs
         )
 
     @property
     def calls(self) -> frozenset[Pair]:
-        """The (caller, callee) links that carry the kit's RPCs."""
+        """The (caller, callee) links that carry RPCs between incident processes."""
         return frozenset(
             (proxy.link_proxy.src, proxy.link_proxy.dst) for proxy in self._proxies.values() if proxy.args["calls"]
         )

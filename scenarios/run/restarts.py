@@ -1,4 +1,4 @@
-"""Restarts servers that exit by themselves, with backoff, as a service manager does.
+"""Restarts the backend servers of an incident run that exit by themselves, with backoff, as a service manager does.
 
 Invariants:
 - Each consecutive exit uses the next delay in the incident spec's list. The last delay repeats.

@@ -78,7 +78,9 @@ def choose_seed(seed: int | None) -> int:
 
 
 def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | None = None) -> Outcome:
-    """Run an incident, check its records and write the verdict. Raise `UsageError` or `EnvironmentFailed`.
+    """Run an incident, check its records and write the verdict, in a new directory under `runs`.
+
+    Raise `UsageError` for invalid options, and `EnvironmentFailed` if the machine or a server cannot support the run.
 
     This forks, so call it while the process has one thread and no event loop.
     """

@@ -86,7 +86,7 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
-        """Look up the alert's baseline. Baselines are stored by expression; earlier releases stored them by name."""
+        """Return the metric's value in a healthy run, from `stored` by expression or (in older files) by alert name."""
         return next((stored[key] for key in (self.expression, *self.formerly, self.name) if key in stored), None)
 
 
@@ -98,7 +98,7 @@ class Condition(msgspec.Struct, frozen=True):
 
 
 class ConditionedSource(msgspec.Struct, frozen=True):
-    """A source with its conditions."""
+    """A record source with the conditions of its `where` clause, such as `ledger:refused where left > 0`."""
 
     source: Source
     where: tuple[Condition, ...] = ()

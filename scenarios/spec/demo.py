@@ -29,7 +29,7 @@ The text of a caption may contain {number} for the large number, and {bad} for t
 
 Invariants:
 - Of the captions that have been triggered, the last in the file is shown. List them in chronological order.
-- Both variants share the captions; their records decide which one each shows.
+- The broken and fixed variants share the captions. Each run's records decide which caption that run shows.
 """
 
 from __future__ import annotations

@@ -38,7 +38,7 @@ class Diagnosis(SpecTable, frozen=True, kw_only=True):
 
     @property
     def with_reason(self) -> str:
-        """Format the diagnosis as an entry of the `wrong` key."""
+        """The diagnosis as an entry of the `wrong` key: its text, followed by `why_not`."""
         return f"{self.text} ({self.why_not})" if self.why_not else self.text
 
 

@@ -1,10 +1,14 @@
 """The `[[fault]]` tables of an incident spec: when each fault starts, what it does to which target, and when it ends.
 
+A failpoint is a named place in a process's code at which a fault can be injected, and a hit is one pass through it. A
+trace event is an event that a process reports about itself.
+
 Invariants:
 - A fault has exactly one trigger: a failpoint (the process injects the fault itself at that line), a trace event, or
   a time.
 - A field that the fault's type (`do`) does not use is rejected rather than ignored.
-- A fault may depend on a setting only if both variants give it the same value, so that both run the same faults.
+- A fault may depend on a setting only if the broken and fixed variants give that setting the same value, so that both
+  run the same faults.
 """
 
 from __future__ import annotations

@@ -89,7 +89,7 @@ def crossing_pairs(sides: Sides, members: Callable[[str], Iterable[str]]) -> fro
 
 
 class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
-    """Drops responses, or holds them for `hold_ms`, for requests whose `field` is one of `values`.
+    """A fault that drops RPC responses, or delays them by `hold_ms`, for requests whose `field` is one of `values`.
 
     It applies `hits` times per value. An empty `method` matches any method. An empty `field` with the value ""
     matches any request. `step` is the index of the fault in the run.
@@ -119,7 +119,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ActiveLinkFault(msgspec.Struct, frozen=True):
-    """A link fault that is in effect, with its durations evaluated for this run."""
+    """A link fault that is in effect, with its durations evaluated. `step` is its index, and `do` its fault type."""
 
     step: int
     do: str
@@ -193,7 +193,10 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
 
 def plan_proxies(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
-    """Return one proxy per link and destination server, except from a server to itself, so each fails separately."""
+    """Return one proxy per link and destination server, except from a server to itself, so each fails separately.
+
+    `groups` maps each backend to the names of its servers.
+    """
     ends = ((link, end) for link in links for end in _destinations(link.dst, groups) if end[2] != link.src)
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1)
@@ -224,7 +227,7 @@ def _destinations(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tupl
 def faultable_pairs(
     links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
 ) -> Iterator[Pair]:
-    """Yield every directed pair whose link supports faults."""
+    """Yield every directed pair whose link supports faults. `peers` are the backends that are built-in clusters."""
     for proxy in plan_proxies(links, groups):
         yield from proxy.pairs
     for group in peers:

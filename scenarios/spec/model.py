@@ -1,5 +1,9 @@
 """The top-level structs of an incident spec (`incident.toml`), its parser, and the selection of settings for a run.
 
+An incident has two variants: the broken one reproduces the failure, and the fixed one (stored as "canonical") does not.
+The original report (`[seed]`) is the written account on which the incident is based. The time scale is a factor by
+which a run multiplies all durations.
+
 Invariants:
 - Each validation error is one line that names the file, the line, the key and the expected value.
 - References between tables (a fault's target, a setting in an argument) are validated here, before any run starts.
@@ -57,6 +61,7 @@ class ScenarioInfo(SpecTable, frozen=True):
 
     Attributes:
         n: The incident's number in the original report.
+        family: The group of incidents on the same topic, under which the incident is listed.
         duration_s: The time limit; the run ends then even if its clients have not finished.
         must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
         exact_scale: The time scale that reproduces the report's durations; 1 if they match or the report gives none.
@@ -176,6 +181,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
 
     A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
+    A batch is one run of the service's workload during the drill.
 
     Attributes:
         alert_descriptions: Descriptions of the alerts, for display before anything runs.

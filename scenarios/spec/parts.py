@@ -3,7 +3,7 @@
 A trigger names the failpoint or trace event, and the process, that starts a fault or another process.
 
 A duration is a number of milliseconds (`900`), a setting whose name ends in `_ms` (`ttl_ms`), or such a setting times a
-number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale.
+number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale, a factor that slows the whole run down.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Finds the line number and the allowed values of a spec key such as "toggle[0].name", for error messages.
+"""Finds the line number and the allowed values of a key in `incident.toml`, for validation error messages.
 
-Only table headers and keys are scanned. For unusual TOML, the result is the nearest header, never a wrong key.
+A key is identified by its path, such as "toggle[0].name". Only table headers and lines that start with a key are
+scanned, so the line number is approximate for other TOML syntax, such as a multi-line array.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import msgspec
 
 _HEADER = re.compile(r"\s*(\[\[?)\s*([^\[\]#]+?)\s*\]")
 _KEY = re.compile(r"\s*([A-Za-z0-9_.\-]+)\s*=")
-_ANY = "[...]"
+_ANY = "[...]"  # stands for an unnamed mapping key in the path of a msgspec error
 _TRIPLE_QUOTE = re.compile(r'"""|\'\'\'')
 
 
@@ -37,7 +38,11 @@ def line_by_key(text: str) -> dict[str, int]:
 
 
 def line_of(error: str, text: str) -> int:
-    """Return the line of the key that starts `error` ("proc[2].args.lock: …"), or of its nearest enclosing table."""
+    """Return the line in the spec `text` of the key path at the start of `error`, such as "proc[2].args.lock: …".
+
+    If the key is not found, return the line of its nearest enclosing table, or 1. If the path matches several keys (see
+    `_ANY`), prefer the line that has the value quoted in the error, and otherwise guess the first.
+    """
     line_numbers = line_by_key(text)
     key_path, _, message = error.partition(":")
     # msgspec does not name the key of a mapping, so prefer the candidate line that contains the quoted value.

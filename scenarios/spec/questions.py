@@ -1,4 +1,4 @@
-"""Multiple-choice questions for a talk's audience, built from an incident spec: outcome, root cause and fix.
+"""Multiple-choice questions for the audience of a demo, built from an incident spec: outcome, root cause and fix.
 
 Invariants:
 - An answer's explanation, which would give it away, is kept separate from its text.
@@ -33,12 +33,13 @@ class Questions(msgspec.Struct, frozen=True):
     """The questions about one incident.
 
     Attributes:
-        fixes: The candidate fixes.
-        causes: The candidate root causes.
+        headline: The `[demo]` table's short introduction to the incident; empty without `[demo]`.
         outcome_question: The `[demo]` question about the outcome; empty without `[demo]`.
         outcomes: The options for that question.
         objective: The service's objective.
         alerts: The alerts that the on-call engineer saw.
+        causes: The candidate root causes.
+        fixes: The candidate fixes.
     """
 
     headline: str = ""
@@ -51,7 +52,7 @@ class Questions(msgspec.Struct, frozen=True):
 
 
 def letter_of(index: int) -> str:
-    """Return an option's letter. It is lowercase because users may press it, and `A` stops a talk's runs."""
+    """Return an option's letter. It is lowercase because users may press it, and `A` restarts the incident."""
     return "abcdefgh"[index]
 
 

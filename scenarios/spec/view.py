@@ -174,7 +174,7 @@ def rule_display_name(view: View, rule: str) -> str:
 
 
 class Window(_ViewTable, frozen=True):
-    """The vulnerable window: the period in which a fault of `process` causes violations.
+    """The vulnerable window: the period in which a fault injected into `process` causes violations.
 
     It lasts from a record of the source `opens` to the next record of the source `closes`. `what` describes it.
     """

@@ -1,7 +1,11 @@
 """Builds the text and JSON that the command line prints about incidents: run results, the incident list and specs.
 
-It also checks whether runs had the expected verdicts: `compare_pair` for `faultline pair`, and `check_case` for
-`faultline meta`.
+It also checks whether runs had the expected verdicts:
+- `compare_pair`, for `faultline pair`. A pair is one run each of the broken and fixed variants, with the same seed.
+- `check_case`, for `faultline meta`. A metamorphic case is a modified run with a known expected verdict
+  (`scenarios.metamorphic`).
+
+An incident's original report is the written account on which the incident is based.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Computes, stores and verifies the verdict of a run, and finds earlier runs by their verdicts.
+"""Computes, stores and verifies the verdict of an incident run, and finds earlier runs by their verdicts.
 
-The first matching case applies:
+VACUOUS means that the run is inconclusive. The first matching case applies:
 - ERROR: the run failed or its records are damaged.
 - VACUOUS: the run did not exercise the failure.
 - FAIL: there are more violations than the spec allows.

@@ -1,6 +1,6 @@
-"""Builds the messages (`scenarios.watch.messages`) from which a UI displays an incident run.
+"""Builds the updates (the `RunUpdate` types in `scenarios.watch.messages`) from which a UI displays an incident run.
 
-`describe_run` builds the first message of every run. `load_updates` rebuilds all messages of a finished run from its
+`describe_run` builds the first update of every run. `load_updates` rebuilds all updates of a finished run from its
 directory, so that the UI can show it like a live one.
 """
 
@@ -32,7 +32,10 @@ from scenarios.watch.tail import Tail
 def describe_run(
     spec: IncidentSpec, params: RunParams, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()
 ) -> RunDescription:
-    """Build the message that describes a run. The items of `workload` name the table rows known in advance."""
+    """Build the update that describes a run.
+
+    The IDs of the items in `workload`, such as orders, pre-populate the rows of the table on the UI's run screen.
+    """
     return RunDescription(
         slug=spec.slug,
         variant=params.variant,
@@ -72,7 +75,7 @@ def _rows(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
 
 
 def load_updates(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
-    """Return all messages of a recorded run. Raise `RecordsDamaged` or `UsageError` for an invalid run directory."""
+    """Return all updates of a recorded run. Raise `RecordsDamaged` or `UsageError` for an invalid run directory."""
     with in_use(run_dir):
         return _read_messages(spec, run_dir)
 

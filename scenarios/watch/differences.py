@@ -9,8 +9,9 @@ column's `bad` and `good` tests rank each value as bad, neutral or good. `compar
 2. Keep the rows that improved. If some of them are bad in the broken run, keep only those.
 3. Merge similar rows: those whose values have the same ranks and the same numbers. Their words may differ.
 
-Two kinds of bad value are not blamed on the settings. One that is bad in both runs is attributed to the fault
-(`bad_in_both_runs`). One that is bad only in a fixed run that passed is shown as neutral.
+Two kinds of bad value are not attributed to the settings:
+- A value that is bad in both runs is attributed to the fault (`bad_in_both_runs`).
+- A value that is bad only in a fixed run that passed is shown as neutral.
 
 The module also provides the UI's helpers for ranking and formatting a single value.
 """

@@ -1,4 +1,6 @@
-"""The messages between a run and its attached clients, sent over a Unix socket in the run's private directory.
+"""The messages between an incident run and its attached clients, over a Unix socket in the run's private directory.
+
+The run sends updates (`RunUpdate`), and a client, such as the UI, sends commands (`CommandRequest`).
 
 Invariants:
 - The run's content is read back from the record files. The only other messages are the run's description, its
@@ -42,7 +44,14 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
 
 
 class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
-    """A fault in the incident spec. `is_enabled` is False if the run's settings disable it."""
+    """A fault in the incident spec.
+
+    Attributes:
+        do: The fault type, such as "pause".
+        on: The trigger or the start time, as text.
+        why: The real-world event that the fault represents.
+        is_enabled: False if the run's settings disable the fault.
+    """
 
     do: str
     target: str
@@ -58,7 +67,7 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
         settings: The settings at the start of the run.
         planned_faults: The faults in the incident spec.
         live_settings: The settings that can change during the run, with their allowed values.
-        rows: The table rows that are known in advance.
+        rows: The IDs of the rows of the UI's table that are known before their first record, such as order IDs.
         failpoints: The failpoints that an operator may arm, such as "pay.before_charge@w1".
         uses_full_duration: Whether the workload runs until the time limit, rather than doing a fixed amount of work.
     """

@@ -1,4 +1,4 @@
-"""Replays the messages of a finished run in time order.
+"""Replays the messages of a finished incident run in time order, so that the UI can show the run as it unfolded.
 
 Invariant: a complete replay produces the same `RunView` as watching the run live.
 """

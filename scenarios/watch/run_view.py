@@ -102,7 +102,7 @@ class ObservedFault(msgspec.Struct, frozen=True):
 
 
 class TraceEvent(msgspec.Struct, frozen=True):
-    """A trace event of a process."""
+    """An event that a process reported about itself. `event` is its name, and `text` its formatted fields."""
 
     at_ns: int
     process: str

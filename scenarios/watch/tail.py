@@ -1,4 +1,4 @@
-"""Follows a run's growing record files, and returns each complete line once, in file order.
+"""Follows an incident run's growing record files for display, and returns each complete line once, in file order.
 
 Invariants:
 - The files are the only queue, so a slow reader uses no extra memory.

@@ -1,4 +1,4 @@
-"""A rate limiter that reserves quota from the shared counter in batches, with one Redis call per `lease` requests.
+"""A rate limiter that reserves quota from the shared counter in Redis in batches. `lease` is the size of a batch.
 
 Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
 

@@ -2,9 +2,7 @@
 
 Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
 
-Invariants:
-- Redis runs a script atomically, but after a timeout the caller cannot know whether it ran.
-- After a failure, calls are skipped for a while, so that requests do not each wait for the timeout.
+Invariant: after a failure, calls to Redis are skipped for a while, so that requests do not each wait for the timeout.
 """
 
 from __future__ import annotations
@@ -34,7 +32,10 @@ class SharedCounters:
         self._retry_at_s = 0.0
 
     async def script(self, source: str, user: str, *values: int) -> Any:
-        """Run a Lua script on the user's key. Raise `CountersUnavailable` if Redis cannot be reached."""
+        """Run the Lua script `source` atomically on the user's key, with `values` as its arguments.
+
+        Raise `CountersUnavailable` if Redis cannot be reached. After a timeout, the script may or may not have run.
+        """
         clock = asyncio.get_running_loop().time
         if clock() < self._retry_at_s:
             raise CountersUnavailable("Redis call skipped: backing off after a recent failure")

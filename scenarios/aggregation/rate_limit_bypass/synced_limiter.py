@@ -50,7 +50,7 @@ class SyncedLimiter:
         return True
 
     async def sync(self, now_ms: float) -> None:
-        """Push each user's local count and fetch the global one. Raise `CountersUnavailable` on failure."""
+        """Push each user's local count and fetch the global one. Raise `CountersUnavailable` if the call fails."""
         for user, count in tuple(self._users.items()):
             if now_ms >= count.window_end_ms:
                 continue

@@ -3,6 +3,9 @@
 Runs as the processes `c1` to `c4` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
 slowly during a rolling restart.
 
+A slot is a shard of the key space, and a slot map says which node owns each slot. A node that does not own the
+requested slot responds with MOVED and the name of the owner in its own map.
+
 This process is the same in both variants; it is redirected for longer when the nodes' maps are stale.
 
 Invariants:

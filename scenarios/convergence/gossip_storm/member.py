@@ -42,7 +42,13 @@ class GossipConfig(msgspec.Struct, frozen=True):
 
 
 class SavedState(msgspec.Struct, frozen=True, array_like=True):
-    """A node's persistent state. `generation` counts its starts, and `peer_states` is its gossip state about others."""
+    """A node's persistent state.
+
+    Attributes:
+        generation: How many times the node has started.
+        claims: Its slot map: the owner and epoch of each range.
+        peer_states: Its gossip state about the other nodes.
+    """
 
     generation: int
     claims: tuple[Claim, ...]

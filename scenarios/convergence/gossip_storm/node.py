@@ -3,6 +3,8 @@
 Runs as the processes `n1` to `n50` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
 slowly during a rolling restart.
 
+A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
+
 Broken variant: each gossip message carries the entries of two random nodes. Fixed variant: messages carry the entries
 that the receiver lacks, with push-pull and a temporary fanout boost.
 

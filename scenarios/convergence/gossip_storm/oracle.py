@@ -3,6 +3,8 @@
 Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
 restart.
 
+A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
+
 The rollout process records each move ("moved") in its ledger. It also samples the maps on the nodes' disks; each "map"
 record has the number of its sample in the field `look`.
 

@@ -2,7 +2,7 @@
 
 In this incident, a Redis-style cluster gossips slot moves too slowly during a rolling restart.
 
-Workload: random slots to request.
+Workload: random slots (shards of the key space) to request.
 
 A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the gossip payload,
 fanout and interval.

@@ -3,6 +3,8 @@
 Runs as the process `rollout` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly
 during a rolling restart.
 
+A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
+
 Before a node is restarted, its slots move permanently to the previously restarted node. Only this process moves slots,
 so it always knows the actual owners. It records every node's map four times per second until all maps are correct. The
 fixed variant also reports how far the maps lag behind the moves (the `sli` setting).

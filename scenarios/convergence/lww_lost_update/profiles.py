@@ -5,10 +5,11 @@ Part of the lww-lost-update incident, in which last-write-wins conflict resoluti
 With `row` granularity (broken), an update reads the profile, changes one field and writes the whole object back. With
 `column` granularity (fixed), it writes only that field.
 
-The last-write-wins store has no compare-and-set, so a conditional update uses the run's Raft store for it. Each cell
-(one column of one profile) has a `Register` there, which holds its latest conditional update. An update first replaces
-the register, which succeeds only if the register is unchanged since it was read. It then writes the cell, with a
-timestamp greater than the one it replaces.
+The last-write-wins store has no compare-and-set, so conditional updates use the run's Raft store. Each cell (one column
+of one profile) has a `Register` there, which holds the cell's latest conditional update. An update has two steps:
+
+1. Replace the register. This succeeds only if the register is unchanged since it was read.
+2. Write the cell, with a timestamp greater than the cell's previous one.
 """
 
 from __future__ import annotations

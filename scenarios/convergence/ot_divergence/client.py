@@ -15,9 +15,9 @@ Invariants:
 - A remote operation and the pending local operations are transformed against each other before either is used. The
   broken variant skips this step (see `Policy`).
 - At most one operation is in flight, so the server always knows which of the author's operations it builds on.
-- Local echo shows an edit before the server acknowledges it. Without it, the text is never ahead of the server's and
-  only the server transforms. An operation then carries the revision in which it was written, even if later revisions
-  arrive before it is sent.
+- Local echo shows an edit before the server acknowledges it. Without local echo, the text is never ahead of the
+  server's and only the server transforms. An operation then carries the revision (the length of the server's log) at
+  which it was written, even if later revisions arrive before it is sent.
 """
 
 from __future__ import annotations

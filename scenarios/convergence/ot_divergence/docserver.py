@@ -3,6 +3,8 @@
 Runs as the process `docs` in the ot-divergence incident, in which the copies of a shared document diverge under
 concurrent edits.
 
+An operation is one edit of the text. A revision is the number of operations that the server has ordered so far.
+
 Broken variant (`save=last_wins`): any saved text overwrites the document. Fixed variant (`save=revision_checked`): a
 save is accepted only if it matches the server's text. With `topology=p2p`, the server has no current text to compare
 with.

@@ -2,6 +2,8 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
+An operation is one edit of the text. Transforming an operation shifts its positions to account for concurrent edits.
+
 Invariants:
 - A submission is retried until the server accepts it, and the server applies it only once.
 - A local operation is acknowledged when it appears in the server's log, not when the submit call returns.

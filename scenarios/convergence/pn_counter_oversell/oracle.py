@@ -6,10 +6,11 @@ In the customers' history, "buy" is an order and "look" is a read of a shop's pr
 each confirmed order as "packed", or as "missing" if no unit was left.
 
 Violations: a confirmed order cannot be shipped, a product page shows negative stock, a page shows the wrong stock after
-the shops have synced, or an order is finally rejected while units remain.
+the shops have synced, or an order is rejected on its last attempt while units remain (stored as "sent_away").
 
 Coverage (required for a conclusive run): both shops showed full stock at first, and every first attempt was made during
-the partition.
+the partition. To pass, every order must also get a response and each confirmed order must reach the warehouse once. If
+a fix is enabled and orders exceed the stock, at least one order must be rejected.
 """
 
 from __future__ import annotations
@@ -100,7 +101,7 @@ def _last_responses(history: list[Line]) -> dict[str, Line]:
 
 
 def _all_during_partition(records: Records, placed: list[Line]) -> bool:
-    """Return whether all orders were placed between the start and the end of the spec's partition fault."""
+    """Return whether all orders were placed after the spec's partition took effect ("landed") and before it ended."""
     phases = {
         line["phase"]: line["mono_ns"]
         for line in records.fault_log()
@@ -126,7 +127,7 @@ def _oversold_evidence(line: Line) -> Evidence:
 
 
 def _negative_stock(page_reads: dict[str, list[Line]]) -> Iterator[Evidence]:
-    """Yield a violation for the first page read of each shop that shows a negative stock."""
+    """Yield at most one violation per shop: the earliest of its page reads that show a negative stock."""
     for shop, lines in page_reads.items():
         for line in [line for line in lines if line["value"]["stock"] < 0][:1]:
             yield Evidence(
@@ -147,7 +148,7 @@ def _wrong_final_stock(page_reads: dict[str, list[Line]], units_left: int) -> It
 
 
 def _rejected_with_stock_left(last_responses: dict[str, Line], units_left: int) -> Iterator[Evidence]:
-    """Yield a violation for each finally rejected order that a remaining unit could have filled."""
+    """Yield a violation for each order that was rejected on its last attempt, up to the number of remaining units."""
     for line in [line for line in last_responses.values() if line["type"] != "ok"][: max(0, units_left)]:
         yield Evidence(
             "sent_away",

@@ -15,7 +15,10 @@ from cluster.backends.etcd.interface import Compare, Kv, Put
 
 
 class RaftInventory:
-    """Inventory in the Raft store, under the run's key `prefix`. Methods may raise `Refused` or `OutcomeUnknown`."""
+    """Inventory in the Raft store, under the run's key `prefix`.
+
+    Methods raise `Refused` if a request definitely failed, and `OutcomeUnknown` if it may have taken effect.
+    """
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv

@@ -30,7 +30,10 @@ INITIALIZE_SCRIPT = "return redis.call('SETNX', KEYS[1], ARGV[1])"
 
 
 class RedisInventory:
-    """Inventory in Redis, under the run's key `prefix`. Methods may raise `Refused` or `OutcomeUnknown`."""
+    """Inventory in Redis, under the run's key `prefix`.
+
+    Methods raise `Refused` if a request definitely failed, and `OutcomeUnknown` if it may have taken effect.
+    """
 
     def __init__(self, redis: RedisClient, prefix: str, timeout_ms: float) -> None:
         self._redis = redis

@@ -39,7 +39,7 @@ WAREHOUSE = "warehouse"
 
 
 class Inventory(Protocol):
-    """A shop's inventory. Methods raise `Refused` on definite failure, and `OutcomeUnknown` otherwise."""
+    """A shop's inventory. Methods raise `Refused` on definite failure, and `OutcomeUnknown` on an unknown result."""
 
     async def sell(self, order: str) -> bool:
         """Sell one unit for an order. Return False if none is available."""

@@ -1,8 +1,10 @@
 """The faults of the lab drill, and the plan, candidate root causes and incident spec generated for each.
 
+In the lab drill, the trainee diagnoses an undisclosed node or network fault in a five-node Raft cluster.
+
 Invariants:
 - Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one
-  node is not, because Raft masks it.
+  node is excluded, because Raft masks such a fault.
 - The same seed and level give the same drill.
 """
 

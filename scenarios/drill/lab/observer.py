@@ -1,4 +1,7 @@
-"""Converts cluster telemetry into what the trainee can observe: log lines, processes and metrics.
+"""Converts cluster telemetry into what the trainee of a lab drill can observe: log lines, processes and metrics.
+
+Observations are collected per batch, a fixed period of the cluster's operation. A log gap is a period in which a
+process logs nothing.
 
 Invariant: injected faults are hidden, and so is what only the supervisor knows, such as whether a suspicion is correct.
 """

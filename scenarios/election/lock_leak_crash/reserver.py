@@ -3,6 +3,8 @@
 Runs as the processes `w1` to `w4` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
 reservations locked.
 
+A hold is a worker's reservation of one unit of stock, stored as a Redis key (see `holds.py`).
+
 Broken variant: holds have no TTL, so they leak when the worker crashes. Fixed variant: holds have a TTL, are renewed by
 a heartbeat, and are used only if they still carry the worker's owner token.
 
@@ -10,7 +12,7 @@ An owner token identifies one purchase in one process (`w1/4711/3`: name, PID, p
 memory, so a restarted worker is a new owner and knows nothing of its earlier holds.
 
 Process args: `ttl_ms` (the hold TTL), `tick_ms` (the unit of checkout durations), `alive_ms` (the worker's lease TTL,
-for the reaper).
+for the crash cleanup in `reaper.py`).
 
 Settings: `ttl`, `heartbeat`, `owner_token`, `crash_cleanup`, `atomic`.
 """

@@ -53,7 +53,7 @@ class Mailer:
         return OK, {"mono_ns": self._start_ns}
 
     async def fence(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Register a fencing token, so that lower tokens are rejected from now on."""
+        """Register a fencing token, so that lower tokens are rejected from now on. With fencing off, only record it."""
         higher_token = self._check_token(args["token"])
         if higher_token is not None:
             return STALE, {"seen": higher_token}
@@ -65,7 +65,7 @@ class Mailer:
         return OK, {"sent": self._sent}
 
     async def execute(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Send one batch to recipients `first` to `last`. Respond with 412 if the fencing token is stale."""
+        """Send one batch to recipients `first` to `last`. With fencing on, respond with 412 if the token is stale."""
         fields = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
         higher_token = self._check_token(args["token"])
         if higher_token is not None:
@@ -76,5 +76,8 @@ class Mailer:
         return OK, {}
 
     def _check_token(self, token: int) -> int | None:
-        """Register a token and return None, or return the higher token that makes it stale."""
+        """Register a token and return None, or return the higher token that makes it stale.
+
+        With fencing off, accept any token without registering it.
+        """
         return fence.admit(self._db, RESOURCE, token) if self._fencing() else None

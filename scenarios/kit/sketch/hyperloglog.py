@@ -1,5 +1,8 @@
 """HyperLogLog: estimates the number of distinct items in a few kilobytes, with merging and serialization.
 
+An item's hash selects one of 2^precision registers. Its rank is the position of the lowest set bit in the rest of the
+hash. Each register keeps the highest rank that it has seen.
+
 Invariants:
 - Merging is valid only for sketches with the same hash seed and precision. The checked merge rejects different seeds
   and folds all sketches to the lowest precision, which only costs accuracy. The register-wise merge checks nothing,

@@ -1,4 +1,4 @@
-"""A client of the ring store that writes each key once, directly to its owner, at a steady pace.
+"""A client of the Cassandra-style store that writes each key once, directly to the key's owner, at a steady pace.
 
 Runs as the processes `w1` and `w2` in the gc-false-positive incident, in which a Cassandra-style store mistakes a GC
 pause for a crash and removes the node.
@@ -7,7 +7,8 @@ The client is the same in both variants. In the broken one, the cluster removes 
 fixed one, it uses a phi accrual detector and only marks the node down.
 
 Invariants:
-- The ring is cached and refreshed only after a write does not succeed, so writes keep going to a paused node.
+- The ring (the map of keys to nodes) is cached and refreshed only after a write does not succeed, so writes keep going
+  to a paused node.
 - A write without a response is recorded with an unknown outcome.
 
 Process args:

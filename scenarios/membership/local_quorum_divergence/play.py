@@ -4,8 +4,8 @@ In this incident, two datacenters stay diverged after a partition heals.
 
 Workload: 200 keys, half written in both datacenters.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary hints, repair and
-quorums.
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary hinted handoff,
+repair and quorums.
 """
 
 from __future__ import annotations

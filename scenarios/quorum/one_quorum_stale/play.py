@@ -4,8 +4,8 @@ In this incident, QUORUM reads miss shopping carts that were written at consiste
 
 Workload: 90 carts, each written twice and read once.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary W, R, hints and
-repair.
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the write and read
+consistency levels, hinted handoff and repair.
 """
 
 from __future__ import annotations

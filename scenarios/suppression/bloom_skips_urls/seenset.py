@@ -1,4 +1,4 @@
-"""The exact set of crawled URLs. It models a store that is accurate but expensive, hence the Bloom filter.
+"""The exact set of crawled URLs: an accurate but expensive store, which the crawlers' Bloom filter shields from load.
 
 Runs as the process `seen` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
 filter is saturated.

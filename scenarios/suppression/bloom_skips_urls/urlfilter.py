@@ -6,8 +6,8 @@ filter is saturated.
 Broken variant: the filter is sized for 4,000 URLs and is unmonitored. Fixed variant: it is sized for 12,000, and an
 alarm fires when the estimated false positive rate exceeds 2%.
 
-A lookup also adds the URL, atomically, so a URL is new to only one crawler. The filter can estimate its false positive
-rate but cannot identify individual false positives.
+The RPC method `offer` looks up a URL and adds it in one atomic step, so a URL is new to only one crawler. The filter
+can estimate its false positive rate (`error` in trace events) but cannot identify individual false positives.
 
 Process args:
     expected_n, error_rate: The capacity and false positive rate that the filter is sized for.

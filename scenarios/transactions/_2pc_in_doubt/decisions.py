@@ -6,8 +6,8 @@ locked.
 Invariants:
 - The first decision for a transfer is final. `decide` returns that decision, which may differ from the requested one.
 - A decision is durable before it is returned: fsynced to the file, or committed by a quorum.
-- Any coordinator with access to the log may abort an undecided transfer (presumed abort). Only its owner has access to
-  a local file.
+- Any coordinator with access to the log may abort an undecided transfer (presumed abort). A local file is accessible
+  only to the coordinator that wrote it.
 """
 
 from __future__ import annotations

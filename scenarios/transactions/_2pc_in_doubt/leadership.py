@@ -4,8 +4,8 @@ Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator
 locked.
 
 Invariants:
-- The leader keeps rewriting the key. A standby that sees it unchanged for a full lease, by its own clock, takes it with
-  compare-and-set. Clocks are never compared, and the server keeps no TTL.
+- The leader keeps rewriting the key. A standby that sees the key unchanged for a full lease period (`lease_ms`), by its
+  own clock, takes over with compare-and-set. Clocks are never compared, and the server keeps no TTL.
 - A leader that cannot renew for a full lease steps down on its own.
 - Leadership only avoids duplicate work. Two coordinators may briefly both act as leader, so decisions are protected by
   their own compare-and-set.

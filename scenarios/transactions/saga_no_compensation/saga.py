@@ -32,7 +32,13 @@ class Step(msgspec.Struct, frozen=True):
 
 
 class Saga(msgspec.Struct, frozen=True):
-    """A saga's state. `completed_steps` excludes steps that were compensated; `args` are passed to every step."""
+    """A saga's state.
+
+    Attributes:
+        args: The arguments that are passed to every step.
+        completed_steps: The position in the plan. It rises with each confirmed step. While undoing, it falls past each
+            step that was compensated or has no compensation.
+    """
 
     id: str
     args: dict[str, Any]
