@@ -8,7 +8,7 @@ The debugger stops:
 - After any other match, including a lost message: `to role leader` shows the node as the new leader.
 
 A pattern can name nodes by role: `from leader` matches any node that considered itself leader when it sent the
-message. The exceptions are `start`, `crash` and `pause`, which match only node names.
+message. `start`, `crash` and `pause` use the role that the node had just before the event.
 """
 
 from __future__ import annotations
@@ -132,7 +132,7 @@ def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
         yield from (
             _hit_of_external_event(record)
             for record in trace.events
-            if record.step > after and _matches_external_event(record, pattern)
+            if record.step > after and _matches_external_event(trace, record, pattern)
         )
     else:
         is_input = pattern.what != BECOMES and event_types(trace.protocols)[pattern.what].is_input
@@ -218,10 +218,11 @@ def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, before: bool)
 # ---- faults and processes --------------------------------------------------------------------------------------------
 
 
-def _matches_external_event(external_event: ExternalEvent, pattern: Pattern) -> bool:
+def _matches_external_event(trace: RunTrace, external_event: ExternalEvent, pattern: Pattern) -> bool:
     event = external_event.event
     if isinstance(event, ProcessChanged):
-        return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.what) and (not pattern.of or event.node in pattern.of)
+        is_target = _is_among_targets(trace, event.node, pattern.of, external_event.step - 1)
+        return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.what) and is_target
     if pattern.what != "fault" or not isinstance(event, FaultBegan):
         return False
     return event.kind in _PARTITION_KINDS if pattern.value == PARTITION else pattern.value in ("", str(event.id))

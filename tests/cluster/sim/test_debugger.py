@@ -130,6 +130,15 @@ def test_matched_message_is_forgotten_after_moving() -> None:
             debugger_after(PARTITIONED, f"to role leader of {won.node}", "back", way, "drop")
 
 
+def test_process_events_match_the_role_before_the_event() -> None:
+    schedule = ("at 0.5 crash followers.1 for 100ms", "at 1 crash leader for 100ms")
+    setup = Setup(seed=4, steps=3_000, calm=True, schedule=schedule)
+    first, second = (debugger_after(setup, *["to crash"] * times).step for times in (1, 2))
+    assert first < second
+    assert debugger_after(setup, "to crash of followers").step == first
+    assert debugger_after(setup, "to crash of leader").step == second
+
+
 def test_lost_message_cannot_be_dropped() -> None:
     with pytest.raises(UsageError, match=r"m\d+ was lost at step \d+: .*'to m\d+'"):
         debugger_after(PARTITIONED, "to Heartbeat lost", "drop")

@@ -39,6 +39,7 @@ class BenchLab:
                 self._listener(event)
             self.view = fold_all(self.view, batch)
             self._view_changed.set()
+        self._view_changed.set()  # the lab has stopped
 
     def listen(self, on_event: EventListener) -> None:
         """Pass each later event to `on_event` before it is applied to `view`. Replaces the previous callback."""
@@ -55,8 +56,7 @@ class BenchLab:
     async def wait_for(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> bool:
         """Wait until `holds(view)` is true. Return False if that takes more than `within_s` seconds.
 
-        Raise `EnvironmentFailed` if the lab has already stopped; `what` names the condition in the message. A lab that
-        stops during the wait may show up only as a timeout.
+        Raise `EnvironmentFailed` if the lab stops; `what` names the condition in the message.
         """
         try:
             async with asyncio.timeout(within_s):
