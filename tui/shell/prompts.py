@@ -96,7 +96,7 @@ class PausePrompt:
         self._submit = submit
 
     def open(self, targets: str) -> None:
-        label = f"pause {targets.replace(',', ' ')} for how long?  1–9 seconds · enter {PAUSE_S_DEFAULT} s · esc cancel"
+        label = f"pause {targets.replace(',', ' ')} for how long?  1–9 s · enter for {PAUSE_S_DEFAULT} s · esc cancel"
         self._store.dispatch(r.PromptOpened(Prompt(self._verb, label, targets)))
 
     def handle_key(self, prompt: Prompt, key: str, character: str) -> None:

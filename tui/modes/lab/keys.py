@@ -268,7 +268,7 @@ ACTIONS = (
         group="steer",
         command="to role leader",
         role="operator",
-        label="Freeze on leader",
+        label="Auto-freeze",
         description="Freeze the lab when the next leader is elected. Press again to cancel.",
         keywords="break at the next election",
     ),

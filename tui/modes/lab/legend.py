@@ -32,7 +32,7 @@ _FAULT_MEANINGS = {
     "disk": "disk fault",
 }
 _LAG_MEANINGS = {
-    lag.OLD_KEYS: "observer has outdated keys",
+    lag.OLD_KEYS: "observer has outdated data",
     lag.OLD_GENERATION: "observer has not seen a restart",
     lag.NEVER: "unknown to this observer",
     lag.NO_DATA: "no report from this observer",
@@ -107,7 +107,7 @@ LEGENDS: dict[str, Legend] = {
         "Phi chart": [
             Symbol("┏━┓", "detector.akka", "φ of the active detector", "#"),
             Symbol("┗┃┛", "detector.timeout", "φ of the other detectors, during a long silence", ".-'"),
-            Symbol("╍", "text", "φ threshold; for the fixed timeout, the point of expiry"),
+            Symbol("╍", "text", "φ threshold, or the fixed timeout's deadline"),
             Symbol("•", "text", "heartbeat arrival", "*"),
             Symbol("~", "text", "mean interval between heartbeats"),
             Symbol("┄", "text", "the detector tolerates the silence"),

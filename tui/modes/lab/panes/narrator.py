@@ -71,7 +71,7 @@ EFFECT_OF_FAULT = {
     "dup": "receivers must detect duplicates and apply each message only once",
     "reorder": "receivers must ignore stale messages that arrive late",
     "throttle": "messages queue on the throttled link, so the follower on that link lags",
-    "skew": "Raft and φ measure intervals, not wall-clock time, so only a forward jump affects them",
+    "skew": "Raft and φ use elapsed time, so they ignore a clock offset but not a forward jump",
     "drift": "the node's timeouts fire earlier or later than those of its peers",
     "disk": "the node must persist writes before acknowledging them, so it responds late or not at all",
 }

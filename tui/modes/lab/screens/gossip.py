@@ -18,7 +18,7 @@ class GossipScreen(LabScreen):
         Pane("wave", "GOSSIP  rumor spread"),
         Pane("beliefs", "LIVENESS  as seen by peers"),
         Pane("lag", "LAG  heartbeats behind"),
-        Pane("bands", "MEMBERSHIP  live sets"),
+        Pane("bands", "MEMBERSHIP  per node"),
     )
 
     def body(self) -> ComposeResult:

@@ -271,7 +271,7 @@ def _legend(ui: UiState, pair: NodePair, width: int) -> Row:
         (("#" if ui.ascii else "█", "text"), (" suspects", "dim")),
         (("┄", "text"), (" tolerates", "dim")),
         (("▸", "text"), (" decides", "dim")),
-        (("limit:", "text"), (" time to suspect", "dim")),
+        (("limit:", "text"), (" silence allowed", "dim")),
         (("•", "text"), (f" heartbeat of {pair.peer}", "dim")),
         (("~", "text"), (" mean interval", "dim")),
     ]

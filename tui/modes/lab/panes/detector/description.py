@@ -99,7 +99,7 @@ def describe_chart(view: ClusterView, pair: NodePair) -> list[str]:
         )
     limits = sorted(zip(sample.silence_limits_us, DETECTORS, strict=True))
     lines.append(
-        f"Current time to suspect, by detector: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
+        f"Current silence limit, by detector: {', '.join(f'{name} {duration(limit)}' for limit, name in limits)}."
     )
     if (silence := latest_long_silence(history)) is not None:
         lines.append(describe_silence(history, pair, silence))

@@ -103,7 +103,7 @@ def _command_text(fault: FaultBegan, available: int) -> str:
 def _details(view: ClusterView, number: int, width: int) -> list[Row]:
     """Describe the selected fault: its targets, the command as entered, and how it ends."""
     fault = view.faults[number].fault
-    entered_as = f", entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
+    entered_as = f". Entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
     affected = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
     text = f"{affected}{entered_as}. {_how_it_ends(view, fault)}"
     return wrap_to_rows(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)

@@ -54,7 +54,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([[("No node is reporting its membership view.", "dim")]], width, height, ascii=ui.ascii)
     letter = {name: LETTERS[min(index, 25)] for index, band in enumerate(all_bands) for name in band.members}
     heading_style = "good" if len(all_bands) == 1 else "warn"
-    text = "the same live set" if len(all_bands) == 1 else f"{len(all_bands)} different live sets"
+    text = "the same view" if len(all_bands) == 1 else f"{len(all_bands)} different views"
     lines: list[Iterable[Span]] = [
         *wrap_to_rows(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, heading_style, lines_max=2)
     ]

@@ -49,7 +49,7 @@ def test_selected_fault_shows_how_it_ends() -> None:
         in crash
     )
     pause = joined_text(fault_list.rows(view, ui_state(fault=18), 118, 20))
-    assert "Affects n11, entered as “pause n11 5s”. Expires in 4.5 s" in pause
+    assert "Affects n11. Entered as “pause n11 5s”. Expires in 4.5 s" in pause
 
 
 def test_selection_falls_back_to_newest_fault() -> None:

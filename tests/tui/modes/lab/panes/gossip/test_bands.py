@@ -17,14 +17,14 @@ def test_bands_are_sorted_by_size() -> None:
 
 def test_the_strip_shows_letters_and_shapes_in_column() -> None:
     rows = bands.rows(sample.split_brain(), UiState(), 80, 10)
-    assert lines(rows)[0] == "10 nodes report 2 different live sets"
+    assert lines(rows)[0] == "10 nodes report 2 different views"
     assert line_with(rows, "view").split() == ["view", *"aaaaaaa", "│", *"bbb", "‖", "✖"]
     assert "n4, n9 and n10 see 5 of 12 alive; missing n1, n2, n3, n5, n6 and 2 more" in line_with(rows, "b n4")
 
 
 def test_single_live_set_is_styled_good() -> None:
     rows = bands.rows(sample.healthy(), UiState(), 80, 10)
-    assert rows[0] == (("5 nodes report the same live set", "good"),)
+    assert rows[0] == (("5 nodes report the same view", "good"),)
     assert lines(rows)[-1].endswith("see all 5 alive")
 
 
