@@ -125,7 +125,8 @@ class ManualLinkFaults:
         if (caller, called) not in self._calls:
             known = ", ".join(f"{a} > {b}" for a, b in sorted(self._calls)) or "none"
             raise UsageError(
-                f"{do.replace('_', '-')} {caller} > {called}: this link has no RPC proxy; supported links: {known}"
+                f"{do.replace('_', '-')} {caller} > {called}: this fault is not supported on this link; "
+                f"supported links: {known}"
             )
         where = {command.field: command.values} if command.field else {}
         target = f"{caller} > {called}"

@@ -95,7 +95,7 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
     """Yield the validation errors of `[demo]`. `processes` includes the backend servers."""
     yield from _number_errors(demo.counter, view)
     if not 1 <= len(demo.wrong) <= ANSWERS_MAX - 1:
-        yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} answers, not {len(demo.wrong)}"
+        yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} wrong answers, got {len(demo.wrong)}"
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
     for i, caption in enumerate(demo.captions):

@@ -344,7 +344,10 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
         yield f"scenario.slug: invalid slug {spec.slug!r}; expected lowercase letters, digits and single hyphens"
     yield from _time_errors(spec.scenario)
     if spec.verdict.min_violations < 1 or spec.verdict.max_violations < 0:
-        yield "verdict: `at_least` must be 1 or more, and `max_violations` must be 0 or more"
+        yield (
+            f"verdict: `at_least` must be 1 or more (got {spec.verdict.min_violations}), "
+            f"and `max_violations` must be 0 or more (got {spec.verdict.max_violations})"
+        )
     yield from _duplicate_errors("toggle", (setting.name for setting in spec.settings))
     for i, setting in enumerate(spec.settings):
         yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.report)

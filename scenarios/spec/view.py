@@ -360,7 +360,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
     for source in column.until:
         yield from source_errors(f"{key}.until", source, processes)
     if column.until and parse_show(column)[0] != "newest":
-        yield f"{key}.until: requires `show` to be a field name"
+        yield f"{key}.until: requires `show` to be a field name, not {column.show!r}"
     if not has_row_field:
         yield f"{key}.row: required unless view.rows is set; expected the record field that identifies a row"
     if not _SHOW.match(column.show):

@@ -125,7 +125,7 @@ class LazyCommandGroup(click.Group):
         from cluster.commands.words import did_you_mean
 
         if args and args[0] == "test" and not ctx.resilient_parsing:
-            raise UsageError("the tests require a source checkout: run ./faultline test in one")
+            raise UsageError("the tests require a source checkout: clone the repository and run ./faultline test there")
         if args and args[0] not in self.HELP and not ctx.resilient_parsing:
             raise UsageError(f"unknown command {args[0]!r}{did_you_mean(args[0], self.HELP)} (see faultline --help)")
         return super().resolve_command(ctx, args)

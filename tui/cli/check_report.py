@@ -143,7 +143,7 @@ def _describe_reason(reason: Reason) -> str:
     if reason.kind == INITIAL:
         other = f"the {operation.name} by process {operation.process} (line {operation.line})"
         other_value = format_value(observed_value(operation))
-        return f"it needs the initial value {value}, but {other} needs the initial value {other_value}"
+        return f"this operation requires the initial value {value}, but {other} requires {other_value}"
     if reason.kind == OVERWRITTEN:
         new = "a delete" if operation.value is None else format_value(operation.value)
         return f"{value} was overwritten by {new} (line {operation.line}) before this operation started"
@@ -196,7 +196,7 @@ def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int,
         ),
         None,
     )
-    advice = "pass `--initial nil` if the store started empty (the history is then not linearizable)"
+    advice = "pass `--initial nil` if the store started empty (the verdict will be: not linearizable)"
     if common is not None:
         subject = "every key" if keys > 1 else "the key"
         advice = f"pass `--initial {shlex.quote(common)}` if {subject} started with that value; {advice}"

@@ -116,17 +116,22 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 @click.option("--clients", default=0, help="Number of clients.  [default: random, derived from the seed]")
 @click.option("--calm", is_flag=True, help="Use a fast, low-jitter network and fast disks.")
 @click.option(
-    "--script", default="", metavar="FILE", help="Run timed faults such as 'at 1 crash leader'; - reads standard input."
+    "--script",
+    default="",
+    metavar="FILE",
+    help="Run a fault script with lines such as 'at 1 crash leader'. Use '-' for standard input.",
 )
 @click.option(
-    "--rerun", is_flag=True, help="If a repro replays differently, show the new run instead of the stored recording."
+    "--rerun",
+    is_flag=True,
+    help="If a repro file no longer reproduces its recorded run, show the new run instead of the recording.",
 )
 @click.option(
     "--do",
     "commands",
     multiple=True,
     metavar="COMMAND",
-    help="Run a debugger command (repeatable); - reads standard input.",
+    help="Run a debugger command (repeatable). Use '-' to read commands from standard input.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print all command output as one JSON document.")
 @click.pass_context

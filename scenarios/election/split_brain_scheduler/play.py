@@ -68,7 +68,7 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "no new leader is elected during the partition, which delays the newsletter; "
+            "the newsletter is delayed because no new leader is elected during the partition; "
             "the old leader still causes one duplicate email"
         ),
     ),
@@ -101,8 +101,8 @@ METAMORPHIC = (
         overrides={"lock": "raft", "fencing": "on", "fence_on_acquire": "on", "stop": "before_record"},
         expect="PASS",
         why=(
-            "the mailer reports which emails were sent, "
-            "and rejects older tokens once the new leader registers its token"
+            "the new leader skips the emails that the mailer reports as sent, "
+            "and the mailer rejects older fencing tokens once the new token is registered"
         ),
     ),
 )

@@ -44,7 +44,7 @@ METAMORPHIC = (
         expect="PASS",
         why=(
             "two of the three seed nodes have power, so the cluster forms; "
-            "starting the seed nodes last adds only one second"
+            "starting the seed nodes last delays recovery by only one second"
         ),
     ),
     MetamorphicCase(

@@ -34,7 +34,7 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "a capacity of 6,000 (1.5 × 4,000) is still below the actual 7,800 URLs, "
+            "the filter is sized for 6,000 URLs (1.5 times the outdated count) but holds 7,800, "
             "so about 2% of new pages are skipped"
         ),
     ),

@@ -78,7 +78,7 @@ METAMORPHIC = (
         overrides={"server_idem": "off"},
         expect="FAIL",
         min_violations=LOST_RESPONSES,
-        why="no payment is lost, but every retried payment is made twice",
+        why="no payment is lost, but every retried payment is charged twice",
     ),
     MetamorphicCase(
         name="key TTL too short",

@@ -53,8 +53,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=1,
         why=(
-            "the client library acknowledged messages that the application "
-            "had not processed before the crash, so they are not redelivered"
+            "the client library acknowledges messages before the consumer processes them, "
+            "so the broker does not redeliver unprocessed messages after the crash"
         ),
     ),
     MetamorphicCase(

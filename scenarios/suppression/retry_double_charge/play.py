@@ -50,7 +50,7 @@ METAMORPHIC = (
         overrides={"client_key": "per_attempt"},
         expect="FAIL",
         min_violations=LOST_RESPONSES + OVERLAPPING_RETRIES,
-        why="the idempotency key must be generated once per payment, before the first attempt",
+        why="each retry has a new idempotency key, so the server treats it as a new payment",
     ),
     MetamorphicCase(
         name="check then insert",

@@ -65,8 +65,8 @@ METAMORPHIC = (
         overrides={"protocol": "saga"},
         expect="PASS",
         why=(
-            "no account stays locked, so other payments continue; debited money is credited after the coordinator "
-            "restarts"
+            "no account stays locked, so other payments continue; "
+            "interrupted transfers complete after the coordinator restarts"
         ),
     ),
     MetamorphicCase(
@@ -99,7 +99,7 @@ METAMORPHIC = (
         expect="PASS",
         why=(
             "the standby coordinator tries to record an abort, but finds an existing "
-            "decision in the log and applies it instead"
+            "decision in the log and applies that decision instead"
         ),
     ),
     MetamorphicCase(

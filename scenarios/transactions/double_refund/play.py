@@ -67,7 +67,7 @@ METAMORPHIC = (
         overrides={"key": "per_attempt"},
         expect="FAIL",
         min_violations=CRASHES,
-        why="the server sees a different key and treats the retry as a new request",
+        why="the retry has a different idempotency key, so the server treats it as a new request",
     ),
     MetamorphicCase(
         name="key ignored by the server",

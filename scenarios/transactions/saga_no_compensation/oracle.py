@@ -111,7 +111,7 @@ def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Ite
                 "charged_without_room",
                 booking,
                 recorded,
-                f"{booking}: charged for a flight but has no room ({_describe_refunds(recorded)})",
+                f"{booking}: flight charged, but no room booked ({_describe_refunds(recorded)})",
             )
         if recorded.refunds and valid_tickets > 0:
             yield _evidence(

@@ -125,10 +125,13 @@ def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
             "partition w2 | payd: faults cannot be injected on these links; supported links: payd | w1, redis | w1",
         ),
         ("slow w2 5ms", "latency w2: faults cannot be injected on these links; supported links: payd | w1, redis | w1"),
-        ("drop-response w2 > payd", "drop-response w2 > payd: this link has no RPC proxy; supported links: w1 > payd"),
+        (
+            "drop-response w2 > payd",
+            "drop-response w2 > payd: this fault is not supported on this link; supported links: w1 > payd",
+        ),
         (
             "hold-response w1 > redis 1s",
-            "hold-response w1 > redis: this link has no RPC proxy; supported links: w1 > payd",
+            "hold-response w1 > redis: this fault is not supported on this link; supported links: w1 > payd",
         ),
         ("loss redis 20%", "loss redis: loss is not supported on a TCP connection; use 'partition' or 'latency'"),
     ],

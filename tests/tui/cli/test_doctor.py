@@ -57,7 +57,9 @@ def test_an_installed_compiler_names_its_extra(monkeypatch: pytest.MonkeyPatch) 
 
 def test_test_command_points_to_a_checkout(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["test"]) == USAGE
-    assert capsys.readouterr().err == "faultline: the tests require a source checkout: run ./faultline test in one\n"
+    assert capsys.readouterr().err == (
+        "faultline: the tests require a source checkout: clone the repository and run ./faultline test there\n"
+    )
 
 
 @pytest.mark.parametrize("state", ["/proc/nobody/state", "~/.local/state"])
