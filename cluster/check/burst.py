@@ -75,7 +75,7 @@ class Burst:
         result = search.advance(BUDGET_STEPS)
         self._step_counter.steps += search.steps
         if result is None:
-            raise SearchLimitExceeded(f"a burst of concurrent operations needs more than {BUDGET_STEPS} search steps")
+            raise SearchLimitExceeded(f"ordering concurrent operations needs more than {BUDGET_STEPS} search steps")
         return result
 
     def normalize(self, node: Node) -> Node:

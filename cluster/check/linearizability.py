@@ -102,7 +102,7 @@ class KeyHistory:
                     op.value = line.value[0] if line.value else None
             if op.is_checked:
                 if line.kind == "ok":
-                    self.give_up(f"a read of {self.key} returned after the checker had timed it out")
+                    self.give_up(f"a read of {self.key} returned after the checker's timeout")
                 return None
         self.buffered.append((line.kind, op))
         return self.advance(line.at_us)

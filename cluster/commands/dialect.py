@@ -96,7 +96,9 @@ def incident_dialect(
         return name, chosen
 
     names = "|".join(map(re.escape, processes)) or r"(?!)"
-    description = f"a process of this run ({', '.join(processes)})" if processes else "a process, but none is running"
+    description = (
+        f"a process of this run ({', '.join(processes)})" if processes else "a process name (no process is running)"
+    )
     return Dialect(
         re.compile(rf"(?:{names})\Z"),
         "a process",

@@ -91,7 +91,8 @@ def with_setting(policy: Policy, setting: str, value: str) -> Policy:
         minimum = write_duration(changed.election_min_us)
         maximum = write_duration(changed.election_max_us)
         raise UsageError(
-            f"election_min_us ({minimum}) would exceed election_max_us ({maximum}): change the other setting first"
+            f"election_min_us ({minimum}) would exceed election_max_us ({maximum}): "
+            "raise the maximum or lower the minimum first"
         )
     return msgspec.structs.replace(policy, **{section: changed})
 

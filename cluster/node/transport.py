@@ -124,7 +124,7 @@ class Transport:
         try:
             data = self._datagrams.seal(to, message)
         except ProtocolError as error:
-            self._warnings.add("oversized", f"gossip for {to} not sent: {error}")
+            self._warnings.add("oversized", f"cannot send gossip to {to}: {error}")
             return
         self.sent += 1
         self.gossip_bytes_sent += len(data)

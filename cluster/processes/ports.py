@@ -95,7 +95,7 @@ def allocate_next(taken: Iterable[int]) -> int:
 def _requested_ports(count: int, first: int) -> tuple[int, ...]:
     wanted = tuple(range(first, first + count))
     if first < 1024 or wanted[-1] > 65_535:
-        raise UsageError(f"ports {first} to {wanted[-1]} are not all between 1024 and 65535")
+        raise UsageError(f"ports {first} to {wanted[-1]} must all be between 1024 and 65535")
     for port in wanted:
         if not is_free(port):
             raise EnvironmentFailed(

@@ -122,7 +122,8 @@ class Debugger(ReadOnlyDebugger[Branch]):
             has_delivery = any(turn.sender for turn in self.run.trace.turns_at(self.step))
             hint = f"; to select the message of step {self.step}, run 'back' first" if has_delivery else ""
             raise UsageError(
-                f"step {self.step + 1} delivers no message: specify one, such as m906, or use 'to RequestVote'{hint}"
+                f"step {self.step + 1} delivers no message: specify a message ID, "
+                f"or first go to a message, as in 'to RequestVote'{hint}"
             )
         return numbers[0]
 
@@ -186,7 +187,10 @@ class Debugger(ReadOnlyDebugger[Branch]):
     def _compare(self, request: debug_commands.Compare) -> Answer:
         other = request.name or self.run.parent
         if not other:
-            raise UsageError("no branch to compare with: create one with 'drop m906' or a fault such as 'crash leader'")
+            raise UsageError(
+                "no branch to compare with: create one by dropping a message ('drop ID') "
+                "or injecting a fault (such as 'crash leader')"
+            )
         comparison = compare_branches(self._get_branch(other), self.run)
         answer = self._answer_with(*comparison.divergence, *comparison.consequences)
         return msgspec.structs.replace(answer, summary_line=len(comparison.divergence))

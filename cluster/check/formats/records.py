@@ -103,7 +103,7 @@ class RecordParser:
             if field.lower() in _KEY_LIKE_FIELDS and "key" not in record:
                 raise Malformed(
                     line,
-                    f"field `{field}` looks like the operation's key: rename it to `key`, or remove it if it is not",
+                    f"field `{field}` looks like the operation's key: if so, rename it to `key`; if not, remove it",
                 )
             ordered = record.get("time") is not None or record.get("index") is not None
             self._count_unknown_field(

@@ -77,7 +77,7 @@ def _pace(line: Line) -> Pace | PaceStep:
         return line.end_with(PaceStep(word.key == "slower"))
     pace = PACES.get(word.text, read_number(word.text))
     if pace is not None and pace > 1:
-        raise ParseError(word.column, "the fastest pace is 1 (real time); use --profile for shorter timers")
+        raise ParseError(word.column, "pace must be at most 1 (real time); use --profile for shorter timers")
     if pace is None or pace not in PACES.values():
         raise invalid_word(word, expected)
     return line.end_with(Pace(pace))

@@ -389,7 +389,7 @@ VERBS = (
         group="network",
         lasts=True,
         words=("T",),
-        help="Limit the bandwidth of these links.",
+        help="Limit the bandwidth between nodes.",
         undo="remove the bandwidth limit",
         example="throttle leader 64kB/s",
     ),

@@ -23,9 +23,9 @@ ROLE_TEMPLATES: Final = {
     RoleEvent.DEPARTED: "no longer a voter",
 }
 VOTE_TEMPLATES: Final = {
-    VoteRule.LOG_UP_TO_DATE: "candidate log at {candidate[0]} (term {candidate[1]}), own log at {voter[0]}",
+    VoteRule.LOG_UP_TO_DATE: "log up to date: index {candidate[0]} (local {voter[0]}), term {candidate[1]}",
     VoteRule.LOG_BEHIND: (
-        "candidate log at {candidate[0]} (term {candidate[1]}) is behind own log at {voter[0]} (term {voter[1]})"
+        "candidate is behind: index {candidate[0]} (local {voter[0]}), term {candidate[1]} (local {voter[1]})"
     ),
     VoteRule.ALREADY_VOTED: "already voted for {node} in term {term}",
     VoteRule.LEADER_KNOWN: "{node} is leader in term {term}",

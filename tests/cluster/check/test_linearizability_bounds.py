@@ -40,7 +40,7 @@ def test_lost_read_that_returns_late_makes_the_key_unknown() -> None:
     checker.feed(HistoryLine(2, "invoke", "write", "x", ("b",), 3 * SECOND, "n1"))
     checker.feed(HistoryLine(9, "ok", "read", "x", ("a",), 4 * SECOND, "n1"))
     assert checker.state == "unknown"
-    assert "had timed it out" in checker.evidence
+    assert "after the checker's timeout" in checker.evidence
 
 
 def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:

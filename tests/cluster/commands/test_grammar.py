@@ -230,7 +230,7 @@ WRONG = [
     ("transfer", "column 9: incomplete command: expected a node or a role"),
     ("pace", "column 5: incomplete command: expected a pace (1, 1/2, 1/4, 1/10), 'slower' or 'faster'"),
     ("pace 1/3", "column 6: invalid argument '1/3': expected a pace (1, 1/2, 1/4, 1/10), 'slower' or 'faster'"),
-    ("pace 2", "column 6: the fastest pace is 1 (real time); use --profile for shorter timers"),
+    ("pace 2", "column 6: pace must be at most 1 (real time); use --profile for shorter timers"),
     ("to role", "column 8: incomplete command: expected 'leader'"),
     ("to role follower", "column 9: invalid argument 'follower': expected 'role leader'"),
     ("put", "column 4: incomplete command: expected a key"),

@@ -81,7 +81,7 @@ def test_requested_ports_are_used_or_the_busy_one_is_named(monkeypatch: pytest.M
 
 @pytest.mark.parametrize("first", [1, 1_023, 65_535])
 def test_requested_ports_out_of_range_are_rejected(first: int) -> None:
-    with pytest.raises(FaultlineError, match="are not all between 1024 and 65535"):
+    with pytest.raises(FaultlineError, match="must all be between 1024 and 65535"):
         ports.allocate(3, first)
 
 

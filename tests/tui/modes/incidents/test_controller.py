@@ -389,7 +389,7 @@ def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None
     assert bench.ui.of(IncidentState).setting == ""
     assert bench.ui.of(IncidentState).process == "w1"  # the next run has it again
     bench.incident_keys.send_command("pause w1 1s")
-    assert bench.said == ["column 7: invalid argument 'w1': expected a process, but none is running"]
+    assert bench.said == ["column 7: invalid argument 'w1': expected a process name (no process is running)"]
 
 
 def test_write_prompt_sends_each_completed_word() -> None:
