@@ -113,7 +113,9 @@ def _check_loopback() -> Finding:
         with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname(), 1.0):
             return Finding("loopback", "ok", "127.0.0.1 accepts connections")
     except OSError as error:
-        return Finding("loopback", "missing", str(error), "allow connections between nodes on 127.0.0.1")
+        return Finding(
+            "loopback", "missing", str(error), "allow TCP connections on 127.0.0.1 in your firewall or sandbox"
+        )
 
 
 def _check_open_files() -> Finding:

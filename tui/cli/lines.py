@@ -54,7 +54,7 @@ QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     "faults": (plain_text.faults, "the active faults and their IDs"),
     "phi": (
         plain_text.describe_phi_chart,
-        "when each failure detector would mark an unresponsive node as down. "
+        "how long each failure detector would take to mark an unresponsive node as down. "
         "To select the nodes, type 'phi PEER' or 'phi PEER by OBSERVER'",
     ),
     "events": (plain_text.describe_events, "the most recent events"),

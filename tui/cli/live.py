@@ -199,7 +199,7 @@ def command(
     if damaged and not data:
         raise UsageError("--damaged requires --data")
     if messages and not record and (headless or lines):
-        raise UsageError("--messages requires --record when there is no dashboard to show the trace")
+        raise UsageError("--messages requires --record when used with --headless or --lines")
     from cluster.commands.settings import bug_settings
     from cluster.session.journal import check_recording_path
     from cluster.supervisor.data_dir import apply_stored_membership

@@ -133,7 +133,7 @@ def format_rehearsal(result: RehearsalResult, runs: Path) -> str:
         more.append(f"startup takes {result.startup_s:.0f} s: use the time to ask the audience the opening question")
     if result.gap_s > LONG_WAIT_S:
         more.append(
-            f"the fixed run is ready {result.gap_s:.0f} s after the broken run ends: use the time to discuss the fixes"
+            f"there is a {result.gap_s:.0f} s wait between the broken and fixed runs: use the time to discuss the fixes"
         )
     if not result.succeeded:
         more.append(describe_fallback(runs, result.slug))

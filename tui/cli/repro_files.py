@@ -31,11 +31,11 @@ def load_repro(path: str) -> Repro:
 def describe_divergence(repro: Repro) -> str:
     """Return the reason why a replay differs from the stored run."""
     if repro.edited:
-        return "the setup was edited after this repro was saved, so the run differs"
+        return "the setup in this repro file was edited after the file was saved, so the run differs"
     if repro.simulator_revision == SIMULATOR_REVISION:
         return "the simulator or the protocol code changed since this repro was saved, so the run differs"
     saved = f"revision {repro.simulator_revision}" if repro.simulator_revision else "an earlier release"
-    revisions = f"{saved}, now revision {SIMULATOR_REVISION}"
+    revisions = f"from {saved} to revision {SIMULATOR_REVISION}"
     return f"the simulator changed since this repro was saved ({revisions}), so the run differs"
 
 

@@ -100,7 +100,7 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
 @click.option(
     "--steps",
     type=int,
-    help="Steps per seed before all faults are healed. A script always runs to its end.  "
+    help="Number of steps to simulate for each seed before all faults are healed. A script always runs to its end.  "
     f"[default: {STEPS_DEFAULT}; with --script, the script's length]",
 )
 @click.option(
@@ -374,13 +374,14 @@ def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
         network.append(f"{conditions['slow_message_share']:.0%} of messages heavily delayed")
     if not conditions["ordered_links"]:
         network.append("reordering")
-    load = f"disk sync {ms('disk_us')}; clients {conditions['clients']}, think time {ms('think_us')}"
+    load = f"disk sync latency {ms('disk_us')}; clients: {conditions['clients']}, client think time {ms('think_us')}"
     kinds = ", ".join(map(display_fault_kind, conditions["fault_kinds"]))
     faults = (
-        f"{kinds}; one about every {ms('fault_gap_us')}, lasting about {ms('fault_length_us')}" if kinds else "none"
+        f"{kinds}; typical interval {ms('fault_gap_us')}, typical duration {ms('fault_length_us')}" if kinds else "none"
     )
     if conditions["gossip_key_workload"]:
-        load += f"; gossip MTU {conditions['gossip_mtu_bytes']} bytes, tombstone grace {ms('tombstone_grace_us')}"
+        load += f"; gossip MTU {conditions['gossip_mtu_bytes']} bytes, "
+        load += f"tombstone grace period {ms('tombstone_grace_us')}"
     return [
         f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}",
         f"  random faults: {faults}",

@@ -15,7 +15,7 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
 from tui.modes.lab.panes.plain_text import plain
 
-_TIME_ORIGINS = "measured from lab start; script times count from the first election"
+_TIME_ORIGINS = "script times are relative to the first election; all others are relative to lab start"
 
 
 def format_exit_summary(view: ClusterView) -> str:

@@ -45,7 +45,7 @@ ACTIONS = (
         key_label="W",
         group="look",
         label="Why",
-        description="Explain on the timeline why the observer does or does not suspect the peer. "
+        description="Open the timeline and explain why the selected observer does or does not suspect the peer. "
         "Starts message tracing.",
     ),
     Action(
@@ -55,8 +55,8 @@ ACTIONS = (
         key_label=", .",
         group="debugger",
         label="Message",
-        description="Select the previous (,) or next (.) message, including messages in the same row. "
-        "The ← and → keys also work.",
+        description="Select the previous (, or ←) or next (. or →) message. "
+        "If a row has several messages, each is selected in turn.",
     ),
     Action(
         name="time-on",
@@ -210,7 +210,8 @@ ACTIONS = (
         key_label="space",
         group="debugger",
         label="Resume",
-        description="Resume or freeze the live cluster. See also :continue 5s and :break on RequestVote.",
+        description="Resume or freeze the live cluster. To run for a limited time, type ':continue 5s'. "
+        "To set a breakpoint, type a command such as ':break on RequestVote'.",
         keywords="resume or freeze the cluster",
     ),
     Action(

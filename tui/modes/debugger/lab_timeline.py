@@ -47,7 +47,7 @@ _BEFORE_TRACE: Final = "before the trace"
 
 
 def _reject_export(name: str, data: bytes) -> None:
-    raise UsageError(f"cannot write {name} from the dashboard: export a recording with faultline debug")
+    raise UsageError(f"cannot write {name} from the dashboard: open a recording in 'faultline debug' to export")
 
 
 class _TraceReader(ReadOnlyDebugger[RecordedRun]):

@@ -9,7 +9,7 @@ LEGENDS: dict[str, Legend] = {
     "time": {
         "Messages": [
             Symbol("▸", "marked", "selected row"),
-            Symbol("↑ ↓", "accent", "causes, effects of the selected row"),
+            Symbol("↑ ↓", "accent", "cause or effect of the selected row"),
             Symbol("─▶", "text", "message (drawn when delivered)"),
             Symbol("┄✗", "bad", "lost message"),
             Symbol("┄‖", "warn", "message held at a breakpoint"),

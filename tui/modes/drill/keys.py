@@ -119,8 +119,8 @@ ACTIONS = (
         group="drill",
         label="Follow",
         description=(
-            "Show the log lines of the selected metric or process, "
-            "or follow a log line's order ID or key across processes."
+            "Show the log lines for the selected metric or process. "
+            "If a log line is selected, search the logs of all processes for its order ID or key."
         ),
         keywords="follow a request across processes",
     ),

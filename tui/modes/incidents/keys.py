@@ -244,7 +244,7 @@ ACTIONS = (
         group="incidents",
         label="Inject",
         role="runner",
-        description="In a manual run, inject the fault that the incident normally injects at this point.",
+        description="When a manual run is waiting for you to choose a fault, inject the incident's original fault.",
     ),
     Action(
         name="skip-fault",
