@@ -297,7 +297,7 @@ def main(argv: Sequence[str]) -> int:
         log_status(f"cannot prepare {env.venv}: {error}")
         return EXIT_ENVIRONMENT
     except KeyboardInterrupt:
-        log_status(f"setup was interrupted; the next start will repair {display_path(env.venv)}")
+        log_status(f"setup was interrupted; run faultline again to repair {display_path(env.venv)}")
         return EXIT_INTERRUPTED
     return 0
 

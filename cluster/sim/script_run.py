@@ -69,10 +69,10 @@ _SUPPORTED = (
 )
 _UNSUPPORTED_REASONS = {
     model.Freeze: "only a live lab can be frozen",
-    model.Thaw: "only a live lab can be frozen (to resume a paused node, specify the node)",
-    model.Pace: "a simulation runs in virtual time",
-    model.PaceStep: "a simulation runs in virtual time",
-    model.Keep: "a simulation ends with its script",
+    model.Thaw: "without a node, this command unfreezes a live lab; to resume a paused node, use 'resume NODE'",
+    model.Pace: "a simulation runs in virtual time, so its speed cannot be changed",
+    model.PaceStep: "a simulation runs in virtual time, so its speed cannot be changed",
+    model.Keep: "a simulation cannot keep running after its script ends",
     model.RunTo: "only a live lab can be frozen",
 }
 

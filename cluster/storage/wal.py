@@ -326,7 +326,7 @@ class Replay:
         for later in _records_after(data, offset, salt):
             if later.synced >= missing:
                 raise CorruptLog(
-                    path, offset, f"{reason}, but record {later.sequence} shows that this record had been synced"
+                    path, offset, f"{reason}, in data that was already synced according to record {later.sequence}"
                 )
         if not last and not clean:
             raise CorruptLog(path, offset, f"{reason}, but a later segment exists")

@@ -109,7 +109,7 @@ class Collector:
 
     def _greet_node(self, connection: ControlConnection, hello: Hello) -> NodeConnection:
         if hello.name not in self._registry.nodes or hello.epoch != self._registry.epoch(hello.name):
-            raise ProtocolError(f"node {hello.name!r} epoch {hello.epoch} is not one of this lab's processes")
+            raise ProtocolError(f"node {hello.name!r} (epoch {hello.epoch}) is not a current process of this lab")
         node = NodeConnection(connection, hello.name, hello.epoch, self)
         self._nodes.add(node)
         return node
@@ -132,7 +132,7 @@ class Collector:
         known = frozenset(self._registry.nodes)
         for event in batch.events:
             if event.node != node.node:
-                raise ProtocolError(f"node {node.node} sent an event for {event.node}")
+                raise ProtocolError(f"node {node.node} sent an event that belongs to node {event.node}")
             if event.at_us > now_us() + CLOCK_TOLERANCE_US or nodes_if_plausible((event,), known) is None:
                 self._report_rejection(f"ignored an invalid {type(event).__name__} from node {node.node}")
                 continue

@@ -390,7 +390,7 @@ _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.FreezeChanged: _freeze_text,
     e.LightChanged: _check_text,
     e.CommandDone: _missed_expectation_text,
-    e.TelemetryLost: lambda before, view, event: f"checkers miss events from {event.node} ({event.count} lost)",
+    e.TelemetryLost: lambda before, view, event: f"telemetry from {event.node} lost (events: {event.count})",
     e.LabClosed: lambda before, view, event: f"the lab ends: {event.why}" if event.why else "the lab ends",
 }
 

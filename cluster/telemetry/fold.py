@@ -241,7 +241,7 @@ def _vote_given(view: ClusterView, event: e.VoteGiven) -> ClusterView:
     decision = "grants" if event.granted else "rejects"
     text = f"{decision} {vote_kind} for {event.candidate} in term {event.term}"
     if event.granted and not event.pre and _disk_hangs(view, event.node):
-        text += " (response waits for fsync)"
+        text += " (reply blocked on fsync)"
     if not event.granted:
         reason = event.reason if event.cause is None else summarize_rejection(event.cause, event.candidate)
         text += f": {reason}" if reason else ""

@@ -285,7 +285,7 @@ class IncidentDriver:
         is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
             raise UsageError(
-                f"cannot restart {name}: the process is not running; try again during the next request batch"
+                f"cannot restart {name}: it is not in a running request batch; try again in the next batch"
             )
         if is_up[name]:
             self._session.submit(f"crash {name}")

@@ -35,7 +35,7 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=10,
         why=(
-            "four rows make it less likely that all of a visitor's counters are shared with heavy clients; this "
+            "with four rows, a visitor is less likely to share all of its counters with high-traffic clients; this "
             "reduces false rejections but does not eliminate them"
         ),
     ),

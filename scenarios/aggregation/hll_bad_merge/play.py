@@ -55,8 +55,8 @@ METAMORPHIC = (
         overrides={"overlap": "1.67"},
         expect="PASS",
         why=(
-            "the total is correct only by coincidence: the merge drops part of the sketch data, which "
-            "lowers the count by 40%, but also counts two thirds of the users twice"
+            "the total is correct only by coincidence: the merge loses 40% of the count by dropping sketch data, "
+            "and counting two thirds of the users twice makes up for the loss"
         ),
     ),
     MetamorphicCase(

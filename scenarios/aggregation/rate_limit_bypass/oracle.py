@@ -130,8 +130,8 @@ def _beyond_limit(busiest_windows: dict[str, list[Line]]) -> Iterator[Evidence]:
     for user, lines in busiest_windows.items():
         for number, line in enumerate(lines[LIMIT:], LIMIT + 1):
             text = (
-                f"{line['request']}: {line['gateway']} admitted request "
-                f"{number} from {user} in one window (limit {LIMIT})"
+                f"{line['request']}: {line['gateway']} admitted this request, bringing "
+                f"{user} to {number} requests in one window (limit {LIMIT})"
             )
             yield Evidence("over_limit", (line.where,), text, subjects=())
 

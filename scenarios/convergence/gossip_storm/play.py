@@ -29,7 +29,7 @@ METAMORPHIC = (
         name="full map in every message",
         overrides={"payload": "50"},
         expect="PASS",
-        why="a fanout of 2 is enough when every message carries all entries",
+        why="a fanout of 2 is enough when every message carries the full slot map",
     ),
     MetamorphicCase(
         name="five entries per message",

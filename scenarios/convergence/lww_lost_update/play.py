@@ -31,14 +31,14 @@ METAMORPHIC = (
         min_violations=50,
         why=(
             "separate columns preserve both concurrent updates, "
-            "but Europe's later email update has a lower timestamp and is lost"
+            "but the European region's later email update has a lower timestamp and is lost"
         ),
     ),
     MetamorphicCase(
         name="per-field columns with hybrid logical clocks",
         overrides={"granularity": "column", "clock": "hlc"},
         expect="PASS",
-        why="a hybrid logical clock advances past every timestamp that it reads, regardless of the wall clock",
+        why="a hybrid logical clock advances past every timestamp that it reads, even if the wall clock is behind",
     ),
     MetamorphicCase(
         name="one timestamp per profile, with synchronized clocks",
@@ -52,8 +52,8 @@ METAMORPHIC = (
         overrides={"cas": "email"},
         expect="PASS",
         why=(
-            "no update is lost, because Europe reads America's phone update before writing; a phone update "
-            "that arrived slightly later would still overwrite the new email address"
+            "no update is lost, because the European region reads the American region's phone update before writing; "
+            "a phone update that arrived slightly later would still overwrite the new email address"
         ),
     ),
     MetamorphicCase(
@@ -68,8 +68,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_violations=50,
         why=(
-            "Europe's writes now have the higher timestamps, so its email updates are kept and America's phone "
-            "updates are lost"
+            "the European region's writes now have the higher timestamps, so its email updates are kept and the "
+            "American region's phone updates are lost"
         ),
     ),
 )

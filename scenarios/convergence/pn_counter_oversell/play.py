@@ -44,14 +44,14 @@ METAMORPHIC = (
         base="canonical",
         overrides={"inventory": "redis"},
         expect="PASS",
-        why="a script checks and decrements the count atomically; a shop that cannot reach Redis sells nothing",
+        why="a Lua script checks and decrements the stock atomically; a shop that cannot reach Redis sells nothing",
     ),
     MetamorphicCase(
         name="uneven quotas",
         base="canonical",
         overrides={"split": "15+5"},
         expect="PASS",
-        why="each unit belongs to exactly one shop, so the shops cannot oversell, however stock is split",
+        why="each unit belongs to exactly one shop, so the shops cannot oversell with any split of the stock",
     ),
     MetamorphicCase(
         name="fewer customers than units in stock",
@@ -71,7 +71,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"customers": "20+4"},
         expect="PASS",
-        why="after the partition heals, America transfers its unused quota to Europe",
+        why="after the partition heals, the American shop transfers its unused quota to the European shop",
     ),
     MetamorphicCase(
         name="uneven demand without quota transfer",
@@ -79,7 +79,7 @@ METAMORPHIC = (
         overrides={"customers": "20+4", "rights_transfer": "off"},
         expect="FAIL",
         min_violations=6,
-        why="Europe rejects 10 orders while 6 units remain unsold in America's quota",
+        why="the European shop rejects 10 orders while 6 units remain unsold in the American shop's quota",
     ),
     MetamorphicCase(
         name="reclaiming an unreachable shop's quota",

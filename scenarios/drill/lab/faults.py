@@ -28,7 +28,7 @@ from scenarios.spec.processes import ProcessSpec
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
 NO = "no"  # the resting value of the settings that stand for one-off operations
-WHERE_TO_LOOK = "Compare the nodes: silences, replication lag, disk latency, peer RTT, and which nodes are suspected."
+WHERE_TO_LOOK = "Compare the nodes: pauses in logging, replication lag, disk latency, peer RTT and suspected status."
 # The longest allowed fault duration, which exceeds any drill.
 _FAULT_DURATION = "60min"
 

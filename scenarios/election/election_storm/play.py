@@ -71,7 +71,7 @@ METAMORPHIC = (
         name="highly variable latency",
         overrides={"flap": "0to50"},
         expect="FAIL",  # no min_v: across twelve runs, the time without a leader varied from 3.5 to 10 s
-        why="an occasional fast round trip elects a leader, and the next late heartbeat starts another election",
+        why="an election occasionally succeeds while latency is low, but the next late heartbeat triggers another one",
     ),
     MetamorphicCase(
         name="highly variable latency with long timeouts",

@@ -90,7 +90,7 @@ def test_every_arrival_above_the_limit_is_one_violation(tmp_path: Path) -> None:
     }
     outcome = run(tmp_path / "one", *build_traffic(lambda user, number: user == "carol" or number < 1_001))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"over_limit": 1})
-    assert "request 1001 from mallory" in outcome.violations.evidence[0].text
+    assert "mallory to 1001 requests" in outcome.violations.evidence[0].text
 
 
 def test_rejection_is_required_only_with_a_shared_counter(tmp_path: Path) -> None:
