@@ -145,7 +145,7 @@ def test_source_matches_only_its_files() -> None:
 
 
 # These totals have a threshold, but no single expected value.
-BOUNDS = {"published users (true count 60000)", "failed probes"}
+BOUNDS = {"reported user count (actual 60000)", "failed probes"}
 
 
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)
