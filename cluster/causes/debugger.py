@@ -209,7 +209,7 @@ class ReadOnlyDebugger(Generic[R]):
             return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
         if isinstance(command, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):
             return "a recording has no branches: this command needs a simulated run (a seed or a repro file)"
-        return "a recording is read-only: to change a run, debug a seed or a repro file"
+        return "a recording is read-only: use this command with a seed or a repro file"
 
     # ---- navigation ---------------------------------------------------------------------------------------------
 
@@ -453,7 +453,7 @@ class ReadOnlyDebugger(Generic[R]):
         first = command.first
         last = min(command.last or steps, steps)
         if first > last:
-            raise UsageError(f"no steps from {first} to {last}: the run has {steps:,} steps")
+            raise UsageError(f"invalid step range {first} to {last}: the run has {steps:,} steps")
         if command.format not in self.formats:
             raise UsageError(f"unsupported format {command.format!r} (choose from {', '.join(self.formats)})")
         export = self.formats[command.format](trace, first, last)

@@ -15,7 +15,7 @@ _QUICK_EVENTS: Final = 5_000
 def notes_for(format_name: str, export: Export) -> Iterator[str]:
     """Yield the hints to print after an export: which viewer opens it, and what was left out."""
     if format_name == "shiviz":
-        yield "open the file in ShiViz: “Try out ShiViz”, then “Select a file”"
+        yield "open the file in ShiViz: click “Try out ShiViz”, then “Select a file”"
         if export.events > _QUICK_EVENTS:
             yield f"ShiViz is slow with {export.events:,} events: use 'from' and 'to' to select fewer steps"
     if format_name == "chrome":

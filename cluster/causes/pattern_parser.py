@@ -158,11 +158,11 @@ def _read_event_value(line: WordReader, event: EventType) -> str:
 
 def read_targets(line: WordReader) -> Targets:
     """Parse a list of nodes or roles: `n1,n3`, `leader`, `followers`."""
-    word = line.take("a node, leader or followers")
+    word = line.take("a node, 'leader' or 'followers'")
     atoms = tuple(word.key.split(","))
     for atom in atoms:
         if atom not in ROLES and not is_node_id(atom):
-            raise invalid_word(Word(atom, word.column), "a node, leader or followers", ROLES)
+            raise invalid_word(Word(atom, word.column), "a node, 'leader' or 'followers'", ROLES)
     return atoms
 
 

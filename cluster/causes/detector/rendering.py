@@ -32,9 +32,9 @@ def _phi_reading(claim: claims.PhiReading) -> str:
     silence = duration_text(claim.silence_us)
     limit = duration_text(claim.limit_us)
     if claim.phi is None:
-        level = f"no heartbeat yet, silence {silence}, limit {limit}"
+        level = f"no heartbeat yet after {silence} (limit {limit})"
     elif claim.detector == "timeout":
-        level = f"silence {silence}, fixed timeout {limit}"
+        level = f"silent for {silence} (timeout {limit})"
     else:
         threshold = f"the {claim.detector} detector reaches its threshold of {claim.threshold:g} after {limit}"
         level = f"φ is {_phi_text(claim.phi)} after a silence of {silence}; {threshold}"
@@ -63,7 +63,7 @@ def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
 @render.register
 def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
     source = source_text(claim.sender, claim.message)
-    return f"{claim.node} counts {claim.subject}'s heartbeat {source}, although the heartbeat number did not increase"
+    return f"{claim.node} treats {claim.subject}'s heartbeat {source} as new, although its number did not increase"
 
 
 @render.register

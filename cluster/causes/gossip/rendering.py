@@ -105,8 +105,9 @@ def _key_changed(claim: claims.KeyChanged) -> str:
         return f"{claim.node} discards its record of {key}"
     if claim.state is claims.KeyState.LIVE:
         return f"{claim.node} {'sets' if is_owner else 'receives'} {key} (version {claim.version})"
-    verb = "deletes" if is_owner else "receives the deletion of"
-    return f"{claim.node} {verb} {key} (tombstone, version {claim.version})"
+    if is_owner:
+        return f"{claim.node} deletes {key} (tombstone, version {claim.version})"
+    return f"{claim.node} receives a tombstone for {key} (version {claim.version})"
 
 
 @render.register

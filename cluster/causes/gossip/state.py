@@ -36,7 +36,7 @@ def check_gossip_is_traced(trace: RunTrace) -> None:
     has_first_turn = bool(trace.turns) and trace.turns[0].input_kind in (START, RECORD)
     if has_first_turn and not any(reports_of(turn, DetectorUpdate) for turn in trace.turns):
         raise NotReached(
-            "this recording has no gossip or failure detector state because an older release made it; "
+            "this recording is from an older release and has no gossip or failure detector state; "
             "record the lab again with --messages"
         )
 

@@ -35,7 +35,7 @@ _SOURCES: Final = {
     EntrySource.DISK: "recovers {entry} from disk",
 }
 _OBSTACLES: Final = {
-    Obstacle.OLDER_TERM: "The entry is from an earlier term, so it commits only when a current-term entry does",
+    Obstacle.OLDER_TERM: "An entry from an earlier term commits only together with a current-term entry",
     Obstacle.ACKS_PENDING: "{node} has not received enough acknowledgements yet",
     Obstacle.NOT_LEADER: "{node} is not the leader, and its commit index is still {commit}",
 }
@@ -55,7 +55,7 @@ def entry_range(first: int, last: int) -> str:
 def _message_details(message: claims.RaftMessageSummary) -> str:
     term = f"term {message.term}"
     if message.candidate_log is not None:
-        return f"{term}, log ends at {message.candidate_log[0]} (term {message.candidate_log[1]})"
+        return f"{term}, last index {message.candidate_log[0]} (term {message.candidate_log[1]})"
     if message.granted is not None:
         return f"{'granted' if message.granted else 'rejected'}, {term}"
     if message.entries is not None:
@@ -139,8 +139,8 @@ def _node_status(claim: claims.NodeStatus) -> str:
     process = {"up": "", "down": "is down, was "}.get(claim.process, f"is {claim.process}, ")
     vote = f", voted for {claim.vote}" if claim.vote else ""
     follows = f", follows {claim.leader}" if claim.leader not in (None, claim.node) else ""
-    synced = "" if claim.durable_index == claim.last_index else f", synced up to {claim.durable_index}"
-    log = f"log ends at {claim.last_index} (term {claim.last_term}){synced}, committed up to {claim.commit}"
+    synced = "" if claim.durable_index == claim.last_index else f", synced index {claim.durable_index}"
+    log = f"last index {claim.last_index} (term {claim.last_term}){synced}, commit index {claim.commit}"
     return f"{claim.node}  {process}{claim.role}, term {claim.term}{vote}{follows}; {log}"
 
 
@@ -169,13 +169,13 @@ def _vote_rejected(claim: claims.VoteRejected) -> str:
 
 @render.register
 def _timer_reset(claim: claims.TimerReset) -> str:
-    reset = f"{claim.cause.node} resets its election timer, {claim.waited_us // MS} ms before it expires"
+    reset = f"{claim.cause.node} resets its election timer (expires {claim.waited_us // MS} ms later)"
     return f"{reset}: {render(claim.cause)}"
 
 
 @render.register
 def _timer_expired_before(claim: claims.TimerExpiredBefore) -> str:
-    times = "once" if claim.count == 1 else f"{claim.count} times since this step"
+    times = "once" if claim.count == 1 else f"{claim.count} times in a row"
     return f"{claim.node}'s election timer has already expired {times} without contact with a leader"
 
 
@@ -208,12 +208,10 @@ def _entry_committed(claim: claims.EntryCommitted) -> str:
 def _commit_learned(claim: claims.CommitLearned) -> str:
     entry = _entry(claim.index, claim.term)
     if claim.source is EntrySource.DISK:
-        return f"{entry} is committed at {claim.node}: it starts from a snapshot that includes the entry"
+        return f"{entry} is committed at {claim.node}, which starts from a snapshot containing the entry"
     if claim.source is EntrySource.SNAPSHOT:
-        return (
-            f"{entry} is committed at {claim.node}: it installs a snapshot from {claim.leader} that includes the entry"
-        )
-    return f"{entry} is committed at {claim.node}: it learns the commit index from {claim.leader}"
+        return f"{entry} is committed at {claim.node}, which installs {claim.leader}'s snapshot containing the entry"
+    return f"{entry} is committed at {claim.node}: {claim.node} learns the commit index from {claim.leader}"
 
 
 @render.register
@@ -254,7 +252,7 @@ def _entry_replicated(claim: claims.EntryReplicated) -> str:
 @render.register
 def _entry_rejected(claim: claims.EntryRejected) -> str:
     why = _REJECTIONS[claim.rejection].format(prev_index=claim.prev_index)
-    return f"{claim.node} rejects m{claim.message} with entry {claim.index}: {why}"
+    return f"{claim.node} rejects entry {claim.index} in m{claim.message}: {why}"
 
 
 @render.register

@@ -122,7 +122,7 @@ def test_fault_commands_use_the_lab_grammar() -> None:
         ("erase n1", "'erase' .did you mean 'wipe'"),
         ("to", "column 3: .*a step, "),
         ("to role king", "column 9: invalid argument 'king': expected a role"),
-        ("find Heartbeat from mars", "column 21: invalid argument 'mars': expected a node, leader or followers"),
+        ("find Heartbeat from mars", "column 21: invalid argument 'mars': expected a node, 'leader' or 'followers'"),
         ("find Heartbeat with trem > 1", "column 21: invalid argument 'trem': .*did you mean 'term'"),
         ("find Heartbeat with term > one", "column 21: invalid argument 'term > one': expected a comparison"),
         ("why m0", "column 5: invalid argument 'm0': expected a message"),

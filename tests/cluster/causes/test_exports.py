@@ -231,7 +231,7 @@ def test_mermaid_wraps_arrow_labels() -> None:
         for line in export_mermaid(TRACE, 0, LAST).document.splitlines()
         if re.match(r" +n\d+-", line)
     ]
-    assert "RequestVote term 2<br/>log ends at 20 (term 1)<br/>network partition (fault #35;1)" in lines
+    assert "RequestVote term 2<br/>last index 20 (term 1)<br/>network partition (fault #35;1)" in lines
     assert max(len(part) for line in lines for part in line.split("<br/>")) < 40
 
 

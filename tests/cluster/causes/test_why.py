@@ -232,7 +232,7 @@ def test_rejected_append_is_not_reported_as_replicated():
     assert not of_type(answer, raft_claims.EntryReplicated)
     (rejected,) = of_type(answer, raft_claims.EntryRejected)
     assert rejected == raft_claims.EntryRejected(1_538, "n5", 10, 1, 1_576, raft_claims.Rejection.MISSING_ENTRY, 9)
-    assert render(rejected) == "n5 rejects m1576 with entry 10: it lacks entry 9"
+    assert render(rejected) == "n5 rejects entry 10 in m1576: it lacks entry 9"
 
 
 def test_commit_lists_its_quorum_and_acknowledgements():
