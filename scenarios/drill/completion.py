@@ -33,7 +33,14 @@ USAGES = {
 def complete_line(
     text: str, spec: IncidentSpec, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]
 ) -> tuple[str, ...]:
-    """Return the completed command lines that start with `text`."""
+    """Return the completed command lines that start with `text`.
+
+    Args:
+        spec: Supplies the settings and values for `mitigate`.
+        plan: Supplies the candidate root causes, whose letters complete `diagnose`.
+        processes: The process names for `log` and `restart`.
+        files: The log files for `pin`.
+    """
     verb, space, rest = text.partition(" ")
     if not space:
         return tuple(word for word in USAGES if word.startswith(text.lower()))
@@ -54,7 +61,13 @@ def complete_line(
 
 
 def explain_line(text: str, spec: IncidentSpec, plan: Plan) -> tuple[str, ...]:
-    """Return help lines for `text`: the action that it would perform, or its usage if it is incomplete."""
+    """Return help lines for the partly typed command `text`. `plan` holds the candidate root causes for `diagnose`.
+
+    - An unknown command gives the command names that start with it, or all names if none does.
+    - A query, or an action without an argument, gives its usage.
+    - An action with an invalid argument gives its usage and the error.
+    - Any other action is shown with its parsed argument.
+    """
     verb, _, rest = text.strip().partition(" ")
     name = command_name(verb)
     if name not in USAGES:

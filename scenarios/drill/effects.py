@@ -1,10 +1,12 @@
 """Stores the measured effect of each mitigation of an incident, and the incident's minimal fix.
 
-`faultline matrix SLUG --save` takes the measurements. The debrief shows them, and `plan` uses them to find settings
-that a drill can change as decoys, without affecting the incident.
+A mitigation is a setting change that a drill's trainee can make. `faultline matrix SLUG --save` measures each one by
+running the incident's broken variant with that change. The measurements have two uses:
+- The debrief after a drill shows what each of the trainee's changes achieves.
+- The drill's plan uses changes that have no effect as decoys: recent releases that did not cause the incident.
 
-A measurement has two numbers: the violation count, and the served share, which is the completed work relative to the
-fixed variant.
+A measurement has the run's verdict, its violation count and its served share. The served share is the work that the run
+completed, relative to the fixed variant. In this module, a "setting" is a `SETTING=VALUE` string.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -54,6 +56,7 @@ class Measurement(msgspec.Struct, frozen=True):
 
     @property
     def is_fix(self) -> bool:
+        """Whether the run passed and its served share was at least `SERVED_MIN`."""
         return self.verdict == "PASS" and self.served >= SERVED_MIN
 
 
@@ -65,8 +68,8 @@ class Effects(msgspec.Struct, frozen=True):
         single_settings: The broken variant with one setting changed at a time.
         minimal_fix: The smallest set of setting changes that fixes the incident; empty if none was found.
         measured_locally: Whether the measurements were taken on this machine.
-        harmless: Settings that have no effect on their own and do not interfere with the fix.
-        repeat_violations: The violations in repeated runs of the broken variant. A count in their range is noise.
+        harmless: The `neutral_settings` that also do not interfere with the fix. Drills use them as decoys.
+        repeat_violations: The violation counts of repeated runs of the broken variant, which show its random variation.
     """
 
     format: int
@@ -110,7 +113,11 @@ class Effects(msgspec.Struct, frozen=True):
         return min(counts), max(counts)
 
     def classify(self, measurement: Measurement) -> Rating:
-        """Classify the effect of a single setting."""
+        """Rate the run of one changed setting against the broken variant.
+
+        A setting that is neither a fix nor part of the minimal fix worsens or mitigates the incident only if it changes
+        the result by at least `SIGNIFICANT_CHANGE`, beyond the broken variant's random variation.
+        """
         if measurement.is_fix:
             return Rating.FIXES
         if {*measurement.settings} & {*self.minimal_fix}:
@@ -124,7 +131,10 @@ class Effects(msgspec.Struct, frozen=True):
         return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
 
     def describe_served(self, measurement: Measurement) -> str:
-        """Describe a change in the served share, such as "71% served, 41% unmitigated"; "" if it is irrelevant."""
+        """Describe a change in the served share, such as "71% served, 41% unmitigated".
+
+        Return "" if the setting has no effect, or the shares differ by at most `SERVED_TOLERANCE`.
+        """
         if (
             self.classify(measurement) is Rating.NONE
             or abs(measurement.served - self.unmitigated.served) <= SERVED_TOLERANCE
@@ -134,7 +144,10 @@ class Effects(msgspec.Struct, frozen=True):
 
 
 def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
-    """Return a run's completed work relative to the fixed variant, from 0 to 1. A run with ERROR counts as 1."""
+    """Return a run's completed work relative to the fixed variant, from 0 to 1.
+
+    Return 1 if the verdict is ERROR, or if the spec has no `[drill.served]` table to measure the work.
+    """
     served_metric = spec.drill.served
     if served_metric is None or outcome.verdict == "ERROR":
         return 1.0
@@ -144,6 +157,7 @@ def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
 
 
 def measure_run(spec: IncidentSpec, settings: Settings, outcome: Outcome) -> Measurement:
+    """Build the measurement of a finished run that changed `settings`."""
     return Measurement(settings, outcome.verdict, outcome.violations.count, served_share(spec, outcome))
 
 

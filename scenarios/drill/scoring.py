@@ -82,7 +82,7 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     @property
     def no_impact(self) -> bool:
-        """Whether the verdict shows no impact. VACUOUS (not triggered) counts: removing the trigger is a mitigation."""
+        """Whether the verdict shows no impact. VACUOUS counts, because removing the incident's trigger mitigates it."""
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property

@@ -1,11 +1,14 @@
 """Injects the process faults of an incident run: sends signals, and tracks the state changes that the kernel reports.
 
-A step is one fault of an incident run (`scenarios.faults.log`).
+A step (`FaultStep`) is one fault of the run: here, a pause (SIGSTOP), kill (SIGKILL), term (SIGTERM) or restart.
+`begin` requests the state change, and the `on_*` methods receive the kernel's confirmation. A step with a duration is
+undone afterwards, by resuming or restarting the process.
 
 Invariants:
-- A step is logged only when the kernel has reported the state change.
-- A process that several steps paused or killed is resumed or restarted when the last of those steps ends. A kill
-  without a duration is an exception: another step or the user may restart the process.
+- A step is logged only when the kernel has reported the state change, or the process is already in that state.
+- A process that several steps paused is resumed when the last of those steps ends.
+- A process that several steps killed is restarted when the last step that has a duration ends. A kill without a
+  duration never delays a restart.
 - A stop or exit that no step requested is neither logged nor undone here.
 """
 
@@ -26,8 +29,13 @@ _EXIT_FAULTS = ("kill", "term")
 class ProcessFaults:
     """Applies pause, kill, term and restart steps.
 
-    `send(process, signal)` delivers a signal. `restart(process)` returns False if the process is running or cannot be
-    started again.
+    Args:
+        send: Sends a signal to the named process.
+        restart: Starts the named process again. Returns False if it is running or cannot be started.
+        later: Calls a function after a delay in milliseconds.
+
+    Attributes:
+        states: The last reported state of each process. "gone" means that it has exited.
     """
 
     def __init__(
@@ -49,7 +57,10 @@ class ProcessFaults:
         self._keeping_down: dict[str, list[FaultStep]] = {}  # process -> kill steps that end when it restarts
 
     def begin(self, step: FaultStep, names: Iterable[str], *, self_inflicted: bool = False) -> None:
-        """Start a step. With `self_inflicted`, send no signal: the process has already stopped or killed itself."""
+        """Start a step on the processes `names`.
+
+        Set `self_inflicted` if the signal comes from elsewhere, such as a failpoint. No signal is sent then.
+        """
         names = tuple(names)
         self._log.begin(step, names)
         for name in names:
@@ -90,7 +101,7 @@ class ProcessFaults:
             self._log.confirm_end(step, name, now_ns() // 1_000)
 
     def heal(self, name: str) -> None:
-        """Resume a process at the user's request. This is logged as a manual action unless the pause was manual."""
+        """Resume a process at the user's request. Log a manual `heal` unless the user also caused the pause."""
         if not any(step.is_manual for step in self._pauses.get(name, ())):
             self._healed.add(name)
         self._send_sigcont(name)
@@ -134,6 +145,7 @@ class ProcessFaults:
         return any(step.fault.do in _EXIT_FAULTS for step in self._requested.get(name, ()))
 
     def _process_ended(self, step: FaultStep, name: str, at_us: int) -> None:
+        """Log that a kill or term step took effect, and schedule the restart if the step has a duration."""
         self._log.confirm_start(step, name, at_us)
         if step.ms is not None or step.is_manual:
             self._keeping_down.setdefault(name, []).append(step)
@@ -141,6 +153,7 @@ class ProcessFaults:
             self._later(step.ms, lambda: self._restart_when_due(step, name))
 
     def _restart_when_due(self, step: FaultStep, name: str) -> None:
+        """Restart the process at the end of a step, unless another step with a duration still keeps it down."""
         down = self._keeping_down.get(name, [])
         if step not in down:
             return
@@ -160,6 +173,7 @@ class ProcessFaults:
         self._requested.pop(name, None)  # these were meant for the previous incarnation
 
     def _take_requested(self, name: str, do: str) -> list[FaultStep]:
+        """Remove and return the process's unconfirmed steps of the fault type `do`."""
         due = self._requested.get(name, [])
         self._requested[name] = [step for step in due if step.fault.do != do]
         return [step for step in due if step.fault.do == do]

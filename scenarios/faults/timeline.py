@@ -1,13 +1,19 @@
 """Decides when each fault of an incident run starts, and passes it to the process, link or clock fault handler.
 
-A step (`FaultStep`) is one fault of the run. It starts at a given time, on a trace event, or when a process reaches a
-failpoint (a named place in its code). In a manual run, the user must first approve each step of the spec.
+A step (`FaultStep`) is one fault of the run. It has one of three triggers:
+- A time, counted from the start of the workload.
+- A trace event, which is an event that a process reports about itself.
+- A failpoint, which is a named place in a process's code. The failpoint is armed in advance with an `Arm` message, and
+  the process then injects the fault itself. A hit is one pass through the failpoint.
+
+In a manual run, the user must approve each step of the incident spec before it starts (see `scenarios.run.freeze`). A
+manual step is different: it is a fault that the user entered as a command, and it needs no approval.
 
 Invariants:
-- A failpoint step is armed before the workload starts, and the process performs it. This module starts all others.
+- A failpoint step of the spec is armed before the workload starts. This module starts all other steps of the spec.
 - A step at time 0 is in effect before the workload starts.
 - No step starts or is undone after `close`; active steps end then.
-- A step whose target role is vacant, such as the leader during an election storm, starts once the role is filled.
+- A step may target a role, such as `kv.leader`. If no server has that role, the step starts as soon as one does.
 """
 
 from __future__ import annotations
@@ -57,7 +63,7 @@ class Actuators(msgspec.Struct, frozen=True):
     Attributes:
         send: Sends a signal to a process.
         restart: Starts a process again. Returns False if it is still running.
-        injectors: The link injectors.
+        injectors: The proxies and built-in clusters that apply link faults.
         members: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
         skew: Sends a process its wall clock offset in milliseconds.
         arm: Arms a failpoint in a process.
@@ -74,9 +80,17 @@ class Actuators(msgspec.Struct, frozen=True):
 class Timeline:
     """Starts a run's fault steps from timers and trace events.
 
+    Args:
+        faults: The faults of the incident spec.
+        settings: The run's settings, which select the faults and supply their durations.
+        scale: The time scale, by which all durations are multiplied.
+        file: The fault log, `faults.jsonl`.
+
     Attributes:
-        ask: The operator prompt of a manual run, or None. Before steps of the spec start, it is called with the steps
-            and the process that is waiting at a failpoint, if any. Its owner then calls `approve` or `skip_steps`.
+        processes, links, clocks: The handlers of process, link and clock faults.
+        ask: In a manual run, the callback that prompts the user; otherwise None. It receives the steps that are due,
+            and the process that is waiting at their failpoint, or "". The answer must lead to `approve` or
+            `skip_steps`.
     """
 
     def __init__(
@@ -117,7 +131,10 @@ class Timeline:
         return step
 
     def arm_manually(self, event: str, process: str, do: FaultType, ms: float | None) -> Arm:
-        """Create a manual step for the next hit of a failpoint, even after a restart, and return its `Arm` message."""
+        """Create a manual step for the next hit of the failpoint `event`, and return its `Arm` message.
+
+        The step stays armed if `process` restarts first. `do` is the fault type, and `ms` is its duration, if any.
+        """
         nth = self._event_counts[event, process] + 1
         step = self.create_manual_step(
             Fault(do=do, target=process, on=MANUAL_TRIGGER, nth=nth), on=Trigger("failpoint", event, process), ms=ms
@@ -143,7 +160,7 @@ class Timeline:
 
     @property
     def pending(self) -> set[str]:
-        """The scheduled steps that have not taken effect yet. The run must not end before they do."""
+        """The timed or triggered steps that have not taken effect yet, as `fault[INDEX]`. The run waits for them."""
         return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_started(step)}
 
     @property
@@ -190,7 +207,10 @@ class Timeline:
                 self._begin_after(step, step.after_ms)
 
     def on_failpoint(self, process: str, index: int, value: str) -> None:
-        """Handle a process's report that it has reached the armed failpoint of step `index`."""
+        """Handle a process's report that it has reached the armed failpoint of step `index`.
+
+        `value` is the hit's value of the field that the fault's `where` key selects on, or "".
+        """
         step = self._by_index[index]
         self._hits[index, value] += 1
         if self.ask is not None and self._needs_decision(step):
@@ -260,11 +280,14 @@ class Timeline:
     # ---- reports from link injectors
 
     def applied(self, injector: str, version: int) -> None:
-        """Handle a link injector's acknowledgement of a rules version."""
+        """Handle an acknowledgement that the proxy or cluster `injector` has applied this version of the link rules."""
         self.links.applied(injector, version, now_ns() // 1_000)
 
     def on_response_fault(self, index: int, value: str) -> None:
-        """Log that a proxy dropped or held a response for step `index`."""
+        """Log that a proxy dropped or held a response for step `index`. End a manual step after its last response.
+
+        `value` is the request's value of the field that the fault's `where` key selects on, or "".
+        """
         step = self._by_index[index]
         self.log.log_hit(step, value, now_ns() // 1_000)
         self._hits[index, value] += 1

@@ -1,16 +1,20 @@
-"""Freezes and resumes a whole incident run, and prompts the operator (the user) in a manual run.
+"""Freezes and resumes a whole incident run, so that the operator (the user) can inspect it or choose its faults.
 
-A freeze stops the run's processes together with its clock. A manual run freezes whenever a fault of the spec is due,
-and asks the operator what to inject. That prompt is called a question here. A step (`FaultStep`) is one fault of the
-run.
+A freeze stops the run's processes together with its clock. A run freezes in two cases:
+- The operator requests it with the command `FREEZE`, and later sends `RESUME`.
+- In a manual run, a fault of the incident spec is due. The run then asks the operator what to inject, and resumes after
+  the answer. This prompt is called a question.
+
+A step (`FaultStep`) is one fault of the run. The command and answer constants are in `scenarios.watch.messages`.
 
 Invariants:
 - The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
   records exclude the frozen time.
 - A freeze is not recorded as a pause. A process that a fault pauses stays stopped when the others resume.
-- The answer `AS_PLANNED` injects the planned fault through the usual code. Any other command is a manual fault.
-- A question that times out is answered with `NO_FAULT`, and the run continues without the fault.
-- A run with predefined answers never waits for an operator.
+- The answer `AS_PLANNED` injects the planned fault as an unattended run would.
+- The answer `NO_FAULT` skips the planned fault. A fault command, such as `pause w1`, replaces it.
+- A question that times out is answered with `NO_FAULT`. A requested freeze ends after the same timeout.
+- A run with predefined answers does not freeze for a question. Once those answers are used up, it answers `NO_FAULT`.
 """
 
 from __future__ import annotations
@@ -53,6 +57,7 @@ class RunFreezer:
 
     Args:
         options: None for a run that cannot be frozen.
+        timeline: Schedules the run's faults. In a manual run, it calls `ask` when one is due.
         execute: Executes an operator's command line.
         record_phase: Records a phase change: `record_phase(phase, **fields)`.
     """
@@ -108,7 +113,8 @@ class RunFreezer:
     def ask(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
         """Ask the operator whether to inject these steps. Steps that are due together form one question.
 
-        `process` is the process that stops itself at the steps' failpoint, if there is one.
+        `process` is the process that stops itself at the steps' failpoint, if there is one. A fault that affects one
+        process after another (`in_turn` in the spec) is asked about once, and its later steps reuse that answer.
         """
         first = not self._steps
         decided = self._series_decisions.get(_fault_identity(steps[0]))
@@ -176,9 +182,13 @@ class RunFreezer:
         self.answer(self._answers.pop(0) if self._answers else NO_FAULT)
 
     def answer(self, text: str) -> str:
-        """Apply an operator's answer to the open question and return the response.
+        """Apply an operator's command line to the open question, and return the response text.
 
-        The answer is `AS_PLANNED`, `NO_FAULT` or a fault command. On `UsageError`, the question stays open.
+        - `AS_PLANNED`, `NO_FAULT` or a fault command closes the question and resumes the run.
+        - `set`, `type`, `heal` and `resume` are executed and leave the question open.
+        - `FREEZE` and `RESUME` freeze and resume the run. They need no open question.
+
+        If the command raises `UsageError`, the question stays open.
         """
         if text in (FREEZE, RESUME):
             return self._set_frozen(frozen=text == FREEZE)
@@ -212,7 +222,7 @@ class RunFreezer:
         await self._resume(lambda: self._record_phase("goes on", answer=text))
 
     async def _resume(self, record_phase: Callable[[], None] = lambda: None) -> None:
-        """Restart the servers, the clock and the processes. `record_phase` runs just before the processes resume."""
+        """Resume the servers, the clock and the processes. `record_phase` runs just before the processes resume."""
         await self._processes.wait_until_frozen()
         if self._frozen_since_ns:
             await self._servers_stopped.wait()

@@ -1,4 +1,11 @@
-"""The fault-injecting proxies of one run: their addresses, their targets and the processes routed through them.
+"""Plans the fault-injecting proxies of one incident run, and gives each process the addresses that lead through them.
+
+A link is the network path from one process to another (`scenarios.spec.links`). To partition or delay a link, the
+runner puts a proxy process (`scenarios.kit.proxy`) on it. A proxy relays one of two kinds of traffic:
+- RPCs between two of the incident's own processes, over Unix sockets.
+- A TCP byte stream to a server of a backend, such as Redis.
+
+This module starts no process; the orchestrator does.
 
 Invariants:
 - Proxies are transparent. A process receives the proxy's address in place of the server's.
@@ -25,14 +32,14 @@ from scenarios.spec.links import Link, LinkProxy, LinkRule, Pair, backend_of, pl
 from scenarios.spec.parts import duration_ms
 
 PROXY_APP = "kit.proxy"
-Groups = Mapping[str, tuple[str, ...]]
+Groups = Mapping[str, tuple[str, ...]]  # backend name -> one name or one URL for each of its servers
 
 
 class Proxy(msgspec.Struct, frozen=True):
-    """One proxy.
+    """The startup configuration of one proxy process.
 
     Attributes:
-        link_proxy: The link that it serves.
+        link_proxy: Its name, and the two ends of the link that it serves.
         args: The arguments of its process.
         url: The URL that replaces the server's. Empty if the target is another incident process.
     """
@@ -43,7 +50,7 @@ class Proxy(msgspec.Struct, frozen=True):
 
 
 class Proxies:
-    """The proxies of a run, by name."""
+    """The proxies of a run, by name. `groups` holds the server names of each backend."""
 
     def __init__(self, proxies: Iterable[Proxy], groups: Groups) -> None:
         self._proxies = {proxy.link_proxy.name: proxy for proxy in proxies}
@@ -55,7 +62,7 @@ class Proxies:
 
     @property
     def groups(self) -> dict[str, tuple[str, ...]]:
-        """The server names of each proxied backend. An external backend may have more or fewer than the spec."""
+        """The server names of each proxied backend. For external servers, their number can differ from the spec."""
         proxied = {proxy.link_proxy.backend for proxy in self._proxies.values()}
         return {name: servers for name, servers in self._groups.items() if name in proxied}
 
@@ -74,15 +81,19 @@ class Proxies:
         )
 
     def args(self, name: str) -> dict[str, Any]:
+        """Return the process arguments of the proxy `name`."""
         return self._proxies[name].args
 
     def routes(self, process: str) -> dict[str, str]:
-        """Return the proxy socket through which `process` reaches each other process."""
+        """Return the socket of each RPC proxy that `process` must use, by the name of the process behind it."""
         own = (proxy for proxy in self._proxies.values() if proxy.link_proxy.src == process and not proxy.url)
         return {proxy.link_proxy.dst: proxy.args["listen"] for proxy in own}
 
     def urls(self, process: str, urls: Groups) -> dict[str, tuple[str, ...]]:
-        """Return `urls` with the proxies substituted that `process` must use, including those to its own peers."""
+        """Return the backend URLs for `process`: `urls`, with a proxy's URL wherever its link to a server has one.
+
+        For a cluster member, this includes the links to the other members.
+        """
         found = {name: list(given) for name, given in urls.items()}
         for proxy in self._proxies.values():
             if process in (proxy.link_proxy.src, *proxy.link_proxy.cluster_members) and proxy.url:
@@ -120,7 +131,13 @@ def prepare_proxies(
     Args:
         groups: The server names of each backend.
         urls: The server URLs of each backend that the run needs.
-        peers: The peer addresses of servers that cannot inject link faults themselves.
+        work: The run's private directory, which holds the Unix sockets.
+        stack: Releases the ports when it closes.
+        peers: By backend, the addresses on which its servers listen for each other. Each address gets a proxy. Only
+            backends that cannot inject link faults themselves are listed.
+
+    Raises:
+        UsageError: An external backend has too few servers, or a proxied URL uses TLS or has no port.
     """
     peers = peers or {}
     wanted = [link for link in links if backend_of(link.dst, groups) in {"", *urls}]

@@ -1,7 +1,8 @@
 """Prepares and controls the backend servers of one incident run, such as Redis or a built-in Raft cluster.
 
-The servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind.
-Their ports and directories are allocated here before any fork; the orchestrator starts the processes.
+A backend is a named service in the incident spec, such as `kv`. A server is one of its processes, such as `kv1`. The
+servers of one backend form a `Group` (`cluster.backends.group`), which holds everything specific to their kind. This
+module allocates their ports and directories before any fork; the orchestrator starts the processes.
 
 Invariants:
 - A backend given as `--backend NAME=URL` is already running, and has no servers here.
@@ -31,6 +32,7 @@ from scenarios.spec.backends import Backend, needed_backends, server_names, serv
 from scenarios.spec.links import LinkRule, Pair
 from scenarios.spec.model import condition_holds
 
+# Backend name -> its server URLs. In a `--backend` option (`given`), a program name may replace the URLs.
 Urls = Mapping[str, tuple[str, ...]]
 
 
@@ -145,11 +147,12 @@ class Servers:
         return tuple(self._backends)
 
     async def open(self) -> None:
+        """Set up each group's resources in the runner's process. Call this before the first server starts."""
         for group in self._groups.values():
             await group.open()
 
     def launch(self, name: str, urls: Urls) -> Launch:
-        """Return a server's launch parameters. `urls` are the backends as this server sees them, through proxies."""
+        """Return the launch parameters of the server `name`. `urls` holds the URLs that it must use, by backend."""
         return self._groups[self._backends[name]].launch(name, urls[self._backends[name]])
 
     async def watch(self) -> None:
@@ -159,7 +162,7 @@ class Servers:
                 tasks.create_task(group.watch())
 
     async def wait_until_serving(self, name: str) -> None:
-        """Wait until a server responds to requests. There is no timeout."""
+        """Wait until the server `name` responds to requests. There is no timeout."""
         await self._groups[self._backends[name]].wait_ready(name)
 
     def apply_settings(self, settings: Mapping[str, str]) -> None:
@@ -178,7 +181,7 @@ class Servers:
                 group.update_options(current)
 
     def restart_delays_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
-        """Return each server's restart delays after a voluntary exit."""
+        """Return each server's restart delays after a voluntary exit, multiplied by the run's time scale."""
         return {
             server: tuple(wait * scale for wait in self._specs[name].restart_delays_ms)
             for server, name in self._backends.items()
@@ -189,6 +192,7 @@ class Servers:
         return name in self._backends and status == self._groups[self._backends[name]].voluntary_exit_status != 0
 
     def handle_report(self, report: Report) -> None:
+        """Pass a process state change to the server's group. Ignore a process that is not a server."""
         if report.name in self._backends:
             self._groups[self._backends[report.name]].on_process_report(report)
 
@@ -212,10 +216,12 @@ class Servers:
         return frozenset(server for server, name in self._backends.items() if self._groups[name].runs_while_frozen)
 
     async def freeze(self) -> None:
+        """Suspend the expiry of the servers' stored data, such as leases, because the run is being frozen."""
         for group in self._groups.values():
             await group.freeze()
 
     async def resume(self) -> None:
+        """Resume expiry after a freeze."""
         for group in self._groups.values():
             await group.resume()
 
@@ -238,7 +244,15 @@ def prepare_servers(
 ) -> Servers:
     """Allocate the ports, directories and configuration of the servers that a run needs. Start no process.
 
-    Raise `EnvironmentFailed` if a prerequisite is missing.
+    Args:
+        given: The validated `--backend` options, as `check_urls` returns them.
+        work: The run's private directory, in which each started backend gets a subdirectory.
+        trace: Writes an event to a server's trace file.
+        stack: Releases the ports when it closes.
+        clock: The path of the run's shared clock file, or "" if the run cannot be frozen.
+
+    Raises:
+        EnvironmentFailed: A prerequisite, such as a Python package, is missing.
     """
     needed = needed_backends(backends, params.settings)
     check_packages(needed, given)

@@ -15,7 +15,9 @@ _STANDARD_VALUES: Final = {stored: alias for alias, stored in (_FAULT_TYPE_ALIAS
 
 
 def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
-    """Replace the aliases in a parsed spec. Return the path that the file uses for each renamed key, for errors.
+    """Replace the aliases in a parsed spec, in place. Return the renamed keys, for `restore_key`.
+
+    The result maps each new key path to the one in the file, such as `toggle[0].canonical` to `toggle[0].fixed`.
 
     A table that has both names is left alone, so that validation reports the alias as an unknown key.
     """

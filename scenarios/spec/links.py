@@ -1,17 +1,20 @@
 """The `[[link]]` tables of an incident spec, which declare the network paths on which faults can be injected.
 
-A link is the network path from one named process to another. Faults on it are injected either by a proxy (from a
-process to a server, between two processes, or between external etcd members) or by the servers of a built-in cluster
-themselves.
+A link is the network path from one named process to another. Faults on a link are injected in one of two ways:
+- A proxy process relays the link's traffic. This applies from a process to a server, between two processes, and between
+  the members of an etcd that the run starts from an installed binary.
+- The servers of a built-in cluster, which faultline implements itself, apply faults to the links between them.
 
 This module provides pure functions that:
 - parse a link target, the `target` of a link fault: `A B | C D` (between two groups) or `A > B` (one direction);
 - combine the active faults into one `LinkRule` per link;
 - plan the proxies that a run needs.
 
+In the functions below, `groups` maps the name of each backend (`kv`) to the names of its servers (`kv1`, `kv2`, …).
+
 Invariants:
 - `rules_by_link` depends only on the set of active faults, not on their order.
-- Rules compose as in the live cluster: partitions by union, losses as independent probabilities, delays by sum.
+- Overlapping faults combine as in the lab: any partition blocks the link, losses are independent, and delays add up.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ PROXY_STARTED_EVENT = "proxy.stands"  # a proxy's first trace event, which names
 
 
 class Link(SpecTable, frozen=True):
-    """A transparent proxy between two endpoints.
+    """A `[[link]]` table, which puts a transparent proxy between two endpoints.
 
     Attributes:
         src: A process, or a replica whose replication stream from `dst` goes through the proxy.
@@ -48,7 +51,7 @@ class Link(SpecTable, frozen=True):
 
 
 class Sides(msgspec.Struct, frozen=True):
-    """A parsed link target: `A B | C D`, or `A > B` with `one_way` set."""
+    """A parsed link target: `A B | C D`, or `A > B` with `one_way` set. `groups` holds the names on each side."""
 
     groups: tuple[tuple[str, ...], ...]
     one_way: bool
@@ -89,10 +92,15 @@ def crossing_pairs(sides: Sides, members: Callable[[str], Iterable[str]]) -> fro
 
 
 class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
-    """A fault that drops RPC responses, or delays them by `hold_ms`, for requests whose `field` is one of `values`.
+    """A fault that drops or delays the responses to selected RPC requests.
 
-    It applies `hits` times per value. An empty `method` matches any method. An empty `field` with the value ""
-    matches any request. `step` is the index of the fault in the run.
+    Attributes:
+        step: The index of the fault in the run.
+        field: The request field that selects the requests. To select any request, it is "" and `values` is ("",).
+        values: The values of `field` that are selected.
+        hits: How many responses are affected for each value.
+        method: The RPC method to select, or "" for any.
+        hold_ms: How long to delay each response, or None to drop it.
     """
 
     step: int
@@ -107,6 +115,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
     """The combined faults of one directed link.
 
     Attributes:
+        fault: The link's partition, message loss and latency.
         response_faults: The faults that drop or hold responses.
         rejects_connections: New connections are rejected.
         resets: How many times the link's connections have been reset so far.
@@ -119,7 +128,14 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ActiveLinkFault(msgspec.Struct, frozen=True):
-    """A link fault that is in effect, with its durations evaluated. `step` is its index, and `do` its fault type."""
+    """A link fault that is in effect, with its durations evaluated.
+
+    Attributes:
+        step: The index of the fault in the run.
+        do: The fault type, such as "loss".
+        pairs: The directed links that it affects.
+        percent: The percentage of messages that are lost.
+    """
 
     step: int
     do: str
@@ -131,7 +147,10 @@ class ActiveLinkFault(msgspec.Struct, frozen=True):
 
 
 def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, LinkRule]:
-    """Return the rule of every faulty link. `resets` counts all resets so far, including those that have ended."""
+    """Return the rule of every link that has an active fault or has ever been reset.
+
+    `resets` holds the number of `reset` faults on each link so far, including those that have ended.
+    """
     rules = {pair: _reset_rule(pair, count) for pair, count in resets.items()}
     for step in sorted(active, key=lambda step: step.step):
         for pair in step.pairs:
@@ -193,9 +212,9 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
 
 def plan_proxies(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
-    """Return one proxy per link and destination server, except from a server to itself, so each fails separately.
+    """Return one proxy for each link and destination server, so that the path to each server can fail separately.
 
-    `groups` maps each backend to the names of its servers.
+    A server gets no proxy to itself.
     """
     ends = ((link, end) for link in links for end in _destinations(link.dst, groups) if end[2] != link.src)
     return tuple(

@@ -60,8 +60,9 @@ class ScenarioInfo(SpecTable, frozen=True):
     """The `[scenario]` table.
 
     Attributes:
-        n: The incident's number in the original report.
+        n: The incident's number in the list of original reports, `seed.toml`.
         family: The group of incidents on the same topic, under which the incident is listed.
+        mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
         duration_s: The time limit; the run ends then even if its clients have not finished.
         must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
         exact_scale: The time scale that reproduces the report's durations; 1 if they match or the report gives none.
@@ -87,7 +88,10 @@ class OriginalReport(SpecTable, frozen=True):
 
     Attributes:
         issue: The title.
+        situation: The system in which the failure occurred.
         task: The service's objective.
+        action: What happened.
+        result: The impact.
         patterns: The design flaws that cause the failure.
         fixes: The recommended fixes.
         real_world: Related incidents and reading.
@@ -195,8 +199,9 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         mitigating_actions: Actions that only reduce its impact.
         harmful_actions: Actions that make it worse.
         key_evidence: The observation that identifies the root cause.
+        reference: Sources and further reading.
         target_detect_s: The target time to acknowledge the page.
-        target_recover_s: The basis of the target time to recover.
+        target_recover_s: The target time to recover. Scoring allows `RECOVERY_TARGET_FACTOR` times as long.
     """
 
     alert_descriptions: tuple[str, ...] = msgspec.field(name="alerts")

@@ -1,9 +1,13 @@
 """Builds a client's snapshot of an incident run (`RunView`) by applying the run's messages to it, one at a time.
 
-Most messages carry new lines of the run's record files. They update the process states, the faults, and the table,
-counters and curves that the spec's `[view]` defines (see `scenarios.spec.view`). `run_view` lists the invariants.
+Most messages are a `RecordLines` (called `batch` here), which holds new lines of one of the run's record files:
+- `phases.jsonl`, `supervisor.jsonl` and `faults.jsonl` update the run's phase, the process states and the faults.
+- Ledgers, histories and traces update the table, counters and curves that the incident spec's `[view]` defines (see
+  `scenarios.spec.view`). They also add marks to the dashboard's timeline, which groups time into fixed-length slots.
 
-A record that lacks a required field is skipped. Validating records is the verdict's job.
+A `part` is the definition that matched a record: a column, or one of the stages (states) that a column can show.
+
+This module does not validate records; computing the verdict does. `run_view` lists the snapshot's invariants.
 """
 
 from __future__ import annotations
@@ -97,6 +101,7 @@ def _apply_each_line(
     batch: RecordLines,
     apply_line: Callable[[run_view.RunView, dict[str, Any]], run_view.RunView],
 ) -> run_view.RunView:
+    """Apply `apply_line` to each line that has a timestamp, and advance the view's time. Skip the other lines."""
     for line in batch.lines:
         if isinstance(line.get("mono_ns"), int):
             run = apply_line(run, line)
@@ -169,7 +174,7 @@ def _change_last_fault(
     identity: tuple[int, str, str],
     change: Callable[[run_view.ObservedFault], run_view.ObservedFault],
 ) -> tuple[run_view.ObservedFault, ...]:
-    """Apply `change` to the newest active fault that matches `identity`: (step, action, target)."""
+    """Apply `change` to the newest active fault that matches `identity`: (step index, fault type, target)."""
     active = [
         i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == identity and not fault.ended_ns
     ]
@@ -248,6 +253,7 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
 
 
 def _with_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
+    """Add the batch's matching records to each curve."""
     curves = list(run.curves)
     for i, curve in enumerate(run.view.curve):
         source = parse_source(curve.of)
@@ -266,6 +272,7 @@ def _with_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
 def _with_values(
     before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]], name: str
 ) -> tuple[run_view.Cell, ...]:
+    """Add the numeric values of the field `name` to a curve's points, and keep the newest `CURVE_MAX` points."""
     found = [
         run_view.Cell(value, record_time_ns(line))
         for line in lines
@@ -275,7 +282,7 @@ def _with_values(
 
 
 def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
-    """Count the records per timeline slot. Beyond the limit, merge the oldest points so that the total is preserved."""
+    """Add the records to a curve's counts per timeline slot. Beyond `CURVE_MAX` points, merge the oldest into one."""
     counts = Counter({cell.at_ns: cell.value for cell in before})
     counts.update(record_time_ns(line) // run_view.TIMELINE_SLOT_NS * run_view.TIMELINE_SLOT_NS for line in lines)
     slots = sorted(counts)
@@ -287,7 +294,8 @@ def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]])
 def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
     """Return the table row of a history line that completes a request, or None for any other line.
 
-    Such a line may hold only an error, so `open_requests` remembers the row from the request's `invoke` line.
+    Such a line may hold only an error, so this function stores the row of each `invoke` line in `open_requests` until
+    the outcome arrives. `rows` is the name of the record field that identifies a row.
     """
     index = line.get("index")
     if not isinstance(index, int):
@@ -332,7 +340,12 @@ def _cell_after_record(
 def _is_timeline_event(
     part: Column | ColumnStage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
 ) -> bool:
-    """Return whether the timeline marks this record: it is counted, or changes a value. Update `previous_values`."""
+    """Return whether the timeline marks this record.
+
+    In a column that aggregates records, such as a count or sum, every record is marked. In a column that shows a stage
+    or the newest value, a record is marked if its row or text differs from the previous record's, which this function
+    keeps in `previous_values[key]`. A newest value that is a number or an object is never marked.
+    """
     if isinstance(part, Column) and parse_show(part)[0] != "newest":
         return True
     value = stage_text(part, line) if isinstance(part, ColumnStage) else field(line, parse_show(part)[1])
