@@ -1,4 +1,11 @@
-"""The screen of `faultline demo`: one full-size pane, the narrator and the presenter's keys."""
+"""The layout of the `faultline demo` screen, which a presenter shows to an audience.
+
+The screen has these parts, which `DemoMode.panes` maps to the modules that draw them:
+- "stage_title": the position in the agenda and the time left.
+- "stage_steps": the steps of the current incident, with the current step highlighted.
+- "stage": the main pane, which shows the current step.
+- "stage_sentence": the narrator, up to two lines that describe the run or tell the presenter what to do next.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +20,8 @@ from tui.state import Row, UiState
 
 
 class DemoScreen(ModeScreen):
+    """Shows the main pane at full size and without a border. The status row names the presenter's next step."""
+
     PANES = (Pane("stage", ""),)
     VIEW = IncidentView
     TITLE = "stage_title"

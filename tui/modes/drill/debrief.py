@@ -1,6 +1,7 @@
-"""Builds the data for the debrief, the review screen after a drill, from the drill's log, score and batch results.
+"""Builds the `Debrief`, the data for the review screen that the trainee sees after a drill.
 
-A batch is one run of the service's workload.
+The inputs are the drill's score and its `DrillLog`, which records the alerts, the trainee's actions and the result of
+each batch (one run of the service's workload).
 """
 
 from __future__ import annotations
@@ -49,9 +50,10 @@ ACTION_LETTERS: dict[str, str] = {
 
 
 def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | None) -> Debrief:
-    """Build the debrief. `measured` holds the measured effect of each mitigation on its own, if known.
+    """Build the debrief of a finished drill.
 
-    See `Debrief` for the meaning of the fields.
+    `measured` holds the results of separate runs that each changed one setting of the broken variant. It is None if
+    there are no such measurements.
     """
     log = drill.log
     score = drill.score

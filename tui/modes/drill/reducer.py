@@ -10,7 +10,12 @@ from tui.state import UiState
 
 
 def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
-    """Switch between the console and the debrief, deselect an unknown batch, and disable unavailable keys."""
+    """Return the UI state adjusted to the drill's progress.
+
+    - Show the console while the drill is in progress, and the debrief afterwards. A switch resets the selection.
+    - If the selected batch (one run of the workload) does not exist, select the newest one.
+    - Disable the keys that cannot act now, such as acknowledge before the first alert.
+    """
     state = ui.of(DrillState)
     screen = CONSOLE_SCREEN if drill.in_progress else "debrief"
     if screen != ui.screen:

@@ -1,4 +1,10 @@
-"""The on-call console screen and the debrief screen."""
+"""The layouts of the two drill screens.
+
+- The on-call console is where the trainee receives alerts, investigates the incident and mitigates it.
+- The debrief is the review that replaces the console when the drill ends.
+
+Both screens show batches. A batch is one run of the service's workload, which the drill repeats.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +46,7 @@ class ConsoleScreen(ModeScreen):
     NARRATOR = "console_narrator"
     _dialog = ""
     _older_batch = 0  # number of the batch shown, if it is not the newest
-    _escape_hint = ""
+    _escape_hint = ""  # the batch to which escape returns, such as "batch 7"; "" if escape has another effect
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -82,7 +88,10 @@ class ConsoleScreen(ModeScreen):
         return (*label, *back) if width_of((*label, *back)) <= room else label
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the panes shown with the focused pane on a small terminal: the alerts, or for the alerts, the log."""
+        """Return the pane to show with the focused pane, `chosen`, on a small terminal.
+
+        That is the log if the alerts have the focus, and otherwise the alerts. A dialog is shown alone.
+        """
         if self._dialog:
             return ()
         return ("log",) if chosen == "alerts" else ("alerts",)
@@ -93,7 +102,10 @@ class ConsoleScreen(ModeScreen):
         return min(len(view.hints), HINT_LINES_MAX)
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Set the pane heights. `nodes` is the number of extra lines for hints."""
+        """Set the heights of the ALERTS pane and of the row that contains it.
+
+        `nodes` is the number of extra lines for hints. `stacked` is true if a small terminal shows two panes at once.
+        """
         small = ALERTS_HEIGHT_SMALL + nodes
         above = self.query_one("#above").styles
         page = self.query_one("#alerts").styles

@@ -1,6 +1,7 @@
 """Tab completion and previews for the `:` prompt of an incident run, which takes commands such as `pause w1 2s`.
 
-`side` selects the run that receives the command: "broken", or "canonical" for the fixed variant.
+The functions take the `text` typed so far, and the `side` whose run will receive the command: "broken", or "canonical"
+for the fixed variant. The preview is the help that appears below the prompt while the user types.
 """
 
 from __future__ import annotations
@@ -24,7 +25,8 @@ PREVIEW_WIDTH = 79
 def command_dialect(view: IncidentView, side: str) -> Dialect:
     """Return the names that the command parser accepts for a run: processes, live settings, failpoints and editors.
 
-    Editors are the processes of a collaborative editing incident that accept the `type` command.
+    A failpoint is a named place in a process's code at which the `arm` command can trigger a fault. Editors are the
+    processes of a collaborative editing incident that accept the `type` command.
     """
     live_settings = {setting.name: setting.values for setting in view.settings if setting.live}
     return incident_dialect(view.processes(side), live_settings, _failpoints(view, side), view.editors(side))

@@ -14,7 +14,13 @@ from tui.widgets.drawing.spans import text_of
 
 
 def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
-    """Return the comparison, the selected setting, the command that repeats the run, or the incident details."""
+    """Return the text to copy while `pane` has the focus.
+
+    - In the catalog: the details of the selected incident.
+    - In the comparison pane ("differences"): the comparison.
+    - In the settings pane ("toggles"), or before the selected run has started: the selected setting as NAME=VALUE.
+    - Otherwise: the `faultline run` command with the selected run's settings, seed and time scale.
+    """
     state = ui.of(IncidentState)
     if pane == "differences" and view.differences is not None:
         return text_of(differences.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))

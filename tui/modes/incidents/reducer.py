@@ -1,7 +1,10 @@
 """Pure functions that update the UI state of the incidents mode when the user selects something or the view changes.
 
+The view (`IncidentView`) holds the incident and its runs. The UI state (`IncidentState`) holds what the user has
+selected in it. If the selected item no longer exists, the selection moves to an existing item.
+
 A side is a variant of the incident: "broken", or "canonical" for the fixed one. Panes 1 and 2 of the run screen show
-the two sides. If the selected item no longer exists, the selection moves to an existing item.
+the two sides, so focusing one of these panes also selects its side.
 """
 
 from __future__ import annotations
@@ -15,7 +18,10 @@ from tui.state import UiState
 
 
 class SelectionChanged(ModeChange, frozen=True):
-    """Sets one selection field of `IncidentState`. If a side's pane has the focus, the focus follows the side."""
+    """Sets the `IncidentState` field named `field` to `value`.
+
+    If the side changes while pane 1 or 2 of the run screen has the focus, the focus moves to the new side's pane.
+    """
 
     field: str
     value: str | int
@@ -28,7 +34,11 @@ class SelectionChanged(ModeChange, frozen=True):
 
 
 def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState:
-    """Focus the comparison when it becomes available, and show a badge while a manual run waits for input."""
+    """Update the UI state after the view has changed from `old` to `new`.
+
+    - If the comparison of the two runs has just become available, move the focus to it from either side's pane.
+    - While a manual run waits for the user to choose a fault, show the incident's number as a badge in the title bar.
+    """
     if old.differences is None and new.differences is not None and ui.screen == "run" and ui.pane <= len(SIDES):
         # Fixes are tried on the broken side, whichever side ran last.
         ui = replace(ui, pane=COMPARISON_PANE).changed(IncidentState, side="broken")
@@ -73,12 +83,16 @@ def reconcile_selection(ui: UiState, view: IncidentView) -> UiState:
 
 
 def _selected_setting(state: IncidentState, view: IncidentView, side: str, *, is_running: bool) -> SettingInfo | None:
-    """Keep the selected setting, or pick the most useful one if the selection is missing or no longer useful.
+    """Return the setting to select, or None if the incident has no settings.
 
-    The selection can also move automatically:
-    - When a run starts, it moves to a live setting, so that the user can change it during the run.
-    - When a run ends, it moves to a setting of the minimal fix that the run lacked. Exception: it stays on a setting
-      that the user changed, unless that setting belongs to a fix that is still incomplete.
+    The current selection is kept, except in these cases:
+    - The setting no longer exists.
+    - A run starts, the setting is not live (changeable during a run), and another setting is.
+    - A run ends, and the setting had its default value in that run.
+    - A run ends with an incomplete minimal fix, and the setting is part of that fix.
+
+    The new selection prefers, in this order: a live setting during a run, a setting of the minimal fix that the run
+    lacked, any other setting of that fix, and a setting that differs between the variants.
     """
     run_starts = view.busy and not state.busy
     run_ends = state.busy and not view.busy

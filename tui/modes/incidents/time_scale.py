@@ -5,7 +5,9 @@ delayed by almost as much as the shortest timer, which could change the verdict.
 
 Two measurements determine the scale:
 - Wake-up latency: how late a process wakes up from a short sleep.
-- Core share: the fraction of one CPU core that a CPU-bound process gets.
+- Core share (`share`): the fraction of one CPU core that a CPU-bound process gets.
+
+`share_needed` is the core share that a process of the incident needs at scale 1. At scale 2, half of that is enough.
 """
 
 from __future__ import annotations
@@ -47,7 +49,7 @@ def scale_for_latency(latency_ms: float) -> int:
 
 
 def measure_scale(share_needed: float = 0.0) -> int:
-    """Measure the load and return the scale to use. `share_needed` is the core share a process needs at scale 1."""
+    """Measure the machine's load and return the scale to use: 1, 2, 4 or 8."""
     return capped_scale(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 

@@ -1,7 +1,10 @@
-"""The demo's simplified timeline, with one horizontal lane for each recent fault and each relevant process of a run.
+"""The timeline that the demo shows for a run if the incident has no diagram, or if the diagram does not fit.
 
-Runs that are shown together share one time axis. About `LANES_MAX` processes get a lane, and the number of remaining
-processes is shown instead of their lanes.
+It is a simplified form of the incident timeline. A lane is one horizontal line, with time running from left to right.
+Runs that are shown together share one time axis. Each run has:
+- Up to `FAULTS_MAX` lanes for faults. Repetitions of a fault share a lane.
+- Up to `LANES_MAX` lanes for processes, chosen by `_rank`.
+- A last line that counts the omitted processes. If only one would be omitted, that line shows its lane instead.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ Lines = list[list[Span]]
 
 
 def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[Lines]:
-    """Render each run in at most `height` lines, double-spaced if there is room."""
+    """Return the lines of each run, at its width in `widths`. They are double-spaced if `height` allows it."""
     span_ns = time_span_ns(runs)
     lines_by_run = [_lines_of_run(run, width, height, span_ns) for run, width in zip(runs, widths, strict=True)]
     if all(2 * len(lines) <= height + 1 for lines in lines_by_run):
@@ -55,7 +58,12 @@ def _lines_of_run(run: RunView, width: int, height: int, span_ns: int) -> Lines:
 
 
 def _rank(run: RunView, process: ObservedProcess) -> int:
-    """Rank a process: 0 if it paused, exited or restarted during the workload, 1 if it wrote to a ledger, else 2."""
+    """Return a process's priority for a lane, where 0 is the highest.
+
+    - 0: It paused, exited or restarted during the workload.
+    - 1: It wrote to a ledger, the file in which a process records side effects such as charges.
+    - 2: Any other process.
+    """
     outages = [
         span for span in process.spans if span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns)
     ]

@@ -1,4 +1,7 @@
-"""The drill's batch bar: the result of each batch (one run of the workload) and the time until the next one."""
+"""The bar below the drill's title: the result of each batch (one run of the workload) and the time until the next one.
+
+The selected batch, whose log the console displays, is highlighted.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     for batch in reversed(view.batches):
         is_shown = shown_batch is not None and batch.number == shown_batch.number
         spans: list[Span] = [(f"{batch.number} ", "cursor" if is_shown else "dim"), batch_status(batch), ("  ", "")]
-        if width_of([*spans, *shown]) + len(status) + 12 > width:
+        if width_of([*spans, *shown]) + len(status) + 12 > width:  # 12 cells for the " batches  " label and a gap
             break
         shown = [*spans, *shown]
     row: list[Span] = [(" batches  ", "dim"), *shown]

@@ -1,7 +1,11 @@
-"""The debrief's MITIGATIONS pane: the effect of the trainee's changes, and the measured effect of each setting.
+"""The debrief's MITIGATIONS pane, which shows the trainee which setting changes help against the incident.
 
-A rating says how well a setting mitigates the incident. Each rating is shown with the metrics behind it: the violation
-count, and the share of requests served where that matters.
+The pane has two parts:
+1. The changes that the trainee made during the drill, each with its result.
+2. The effect of each setting on its own, measured in separate runs such as those of `faultline matrix --save`.
+
+In the second part, each setting has a `Rating`, which ranges from fixing the incident to making it worse. The violation
+count appears beside the rating, as does the share of requests served where that matters.
 """
 
 from __future__ import annotations

@@ -32,7 +32,10 @@ def format_minutes(seconds: float) -> str:
 
 
 def scrolled(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
-    """Return the visible lines of a pane. Only the focused pane scrolls. On overflow, the last line counts the rest."""
+    """Return the part of `lines` that is visible in the pane named `pane`.
+
+    Only the focused pane scrolls. If more lines follow, their count replaces the last visible line.
+    """
     focused = is_focused(ui, pane) if pane in PANES else DEBRIEF_PANES[(ui.pane - 1) % len(DEBRIEF_PANES)] == pane
     first = min(max(0, ui.scroll), max(0, len(lines) - height)) if focused else 0
     shown = [*lines[first : first + height]]
@@ -42,7 +45,7 @@ def scrolled(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[
 
 
 def older_batch(view: DrillView, ui: UiState) -> int:
-    """Return the number of the displayed batch if it is older than the newest batch, else 0."""
+    """Return the number of the batch that the user has selected if a newer batch exists, else 0."""
     state = ui.of(DrillState)
     shown = view.shown_batch(state.batch) if state.batch else None
     return shown.number if shown is not None and shown.number != view.batches[-1].number else 0
@@ -64,6 +67,6 @@ def overflow_key(ui: UiState, pane: str) -> str:
 
 
 def selected_name_index(ui: UiState, names: Sequence[str]) -> int:
-    """Return the index of the selected name, or 0 if it is not in `names`."""
+    """Return the index in `names` of the selected row (`DrillState.selected_name`), or 0 if it is not listed."""
     state = ui.of(DrillState)
     return names.index(state.selected_name) if state.selected_name in names else 0

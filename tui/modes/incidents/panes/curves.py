@@ -1,7 +1,9 @@
 """Bar charts of an incident run's values over time, as defined by the `[[view.curve]]` tables of the incident spec.
 
-The charts appear at the bottom of the run panel. A `Curve` (see `scenarios.spec.view`) defines one chart, whose
-vertical axis runs from `-curve.depth` to `curve.full`. Each `Cell` is one sample: a value and its time.
+The charts appear at the bottom of the run panel. A `Curve` (see `scenarios.spec.view`) defines one chart. Its vertical
+axis runs from `-curve.depth` to `curve.full`, so a `depth` of 0 means that no negative values are drawn.
+
+A `Cell` is one sample, a value with its time, and not a terminal cell.
 
 Invariants:
 - The broken and fixed runs share the time and value scales.
@@ -65,7 +67,7 @@ def _running_totals(cells: Sequence[Cell]) -> tuple[Cell, ...]:
 
 
 def _bad_value_mark(curve: Curve, value: float) -> str:
-    """Return the glyph that marks a bad value on terminals without color, or "" for any other value."""
+    """Return " ✖" if `value` meets the curve's `bad` condition, else "". The mark also works without color."""
     return " ✖" if evaluate_test(curve.bad, value) else ""
 
 
@@ -74,7 +76,10 @@ def _style(curve: Curve, value: float) -> str:
 
 
 def _resample(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -> list[float]:
-    """Resample to one value per terminal column, keeping maxima. The result stops at the run's end or current time."""
+    """Convert samples to one value per terminal column, where `width` columns cover the duration `length_ns`.
+
+    A column takes the maximum of its samples. The result stops at the run's end, or at its current time.
+    """
     now_ns = run.ended_ns or run.now_ns
     cell_ns = max(1, length_ns // max(1, width))
     values = list[float]()

@@ -36,7 +36,7 @@ def _lines(view: IncidentView, width: int) -> list[Row]:
         lines += [(), ((f" {heading}", "heading"),)]
         for text in texts:
             lines += wrap_to_rows(text, width - 2, "", "  ", lines_max=LINES_MAX)
-        if key == "canonical" and incident.settings:
+        if key == "canonical" and incident.settings:  # the settings follow the section that describes the fix
             lines += [(), ((" SETTINGS  broken → fixed", "heading"),)]
             lines += [row for setting in incident.settings for row in _setting_rows(setting, width)]
     return lines

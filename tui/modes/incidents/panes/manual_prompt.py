@@ -1,7 +1,11 @@
 """The two-row prompt that asks the user which fault to inject during a manual run.
 
-A manual run freezes before each fault that the incident spec plans. The prompt says where the run has stopped, offers
-the planned faults ("offers"), and lists the keys that answer. Each row uses the longest wording that fits the width.
+In a manual run, the user decides which faults occur: the run freezes before each fault that the incident spec plans.
+The first row of the prompt says where the run has stopped. The second row lists the keys that inject the planned fault,
+choose another one or skip it. Each row uses the longest wording that fits the width.
+
+An offer is a planned fault that awaits the user's answer (an item of `RunView.pending_faults`). The module also
+provides the sentence that summarizes the user's faults afterwards.
 """
 
 from __future__ import annotations
@@ -41,11 +45,11 @@ LINK_FAULT_WORDS = {
     "hold_response": "delay",
 }
 SUMMARY_FAULTS_MAX = 2  # faults that a summary describes; the rest are counted
-FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # offers for which the prompt also lists the g and x keys
+FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # for these offers, the prompt also lists g (pause) and x (kill)
 
 
 def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
-    """Render the question and the keys that answer it."""
+    """Render the question and the keys that answer it. `run` must have at least one pending fault."""
     first = run.pending_faults[0]
     on_links = first.do in LINK_FAULTS
     subject = "the network" if on_links else describe_role(first.target)

@@ -1,12 +1,15 @@
-"""The summary row ("pulse") below the title of the incident screens.
+"""The one-line summary ("pulse") below the title of the incident screens.
 
-Its content depends on the situation:
-- In the catalog: the main keys.
-- During a run: one state glyph per process, and the number of records written.
-- After comparable broken and fixed runs: the faults that both had.
-- After a run with changed settings: the changes and their result.
-- After a manual run (the user chooses the faults): a fix that was applied too late, or any unmet coverage conditions,
-  which are the events that must occur for a run to pass.
+In the catalog, it lists the main keys. On the run screen, it shows the first of these that applies:
+1. The faults that the broken and fixed runs share, if both have finished and are comparable.
+2. The settings that the user changed for a finished run, and the result.
+3. A fix that the user applied in the middle of a run, too late to prevent the failure.
+4. The unmet coverage conditions of an inconclusive run that has both user actions and violations. Coverage conditions
+   are the events that must occur for a run to pass.
+5. For each run, one state glyph per process and the number of records written.
+
+Items 2 to 4 are skipped while a run is in progress or queued.
+In the code, `side` names a variant of the incident: "broken", or "canonical" for the fixed one.
 """
 
 from __future__ import annotations
@@ -85,7 +88,12 @@ def _faults_that_fit(run: RunView, max_width: int) -> str:
 
 
 def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Summarize a run with changed settings, selected side first: "seeds one → each_rack: FAIL 28 → PASS, fixed"."""
+    """Summarize a run with changed settings: "BROKEN fencing off → on: FAIL 28 → PASS, fixed".
+
+    The example shows the variant, the setting with its old and new values, and the results before and after the change.
+    Only a run that passed or failed without user actions qualifies. If both runs qualify, the selected one is used.
+    Return no spans if neither does.
+    """
     for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
         outcome = view.runs[side].outcome if side in view.runs else None
         if outcome is None or outcome.manual_action_log or outcome.verdict not in ("FAIL", "PASS"):
@@ -113,7 +121,7 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
 
 
 def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
-    """Explain a manual run that failed because the fix was applied too late."""
+    """Explain that the selected run failed because the fix was applied mid-run. Return no spans in other cases."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
     assignment, limitation = view.late_fix(run) if run is not None else ("", "")
@@ -123,7 +131,10 @@ def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
 
 
 def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """List the unmet coverage conditions of an inconclusive manual run, if its violations fill the verdict pane."""
+    """List the selected run's unmet coverage conditions.
+
+    Return no spans unless the run is inconclusive (VACUOUS), had user actions, and has at least one violation.
+    """
     state = ui.of(IncidentState)
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
     if outcome is None or not outcome.manual_action_log or outcome.verdict != "VACUOUS" or not outcome.violations.count:
@@ -138,7 +149,7 @@ def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]
 
 
 def _settings_that_fit(modified: dict[str, tuple[str, str]], max_width: int) -> str:
-    """Describe changed settings in the longest form that fits, so that the result after them is not truncated."""
+    """Describe changed settings in the longest form that fits. `modified` maps names to (old, new) values."""
     with_old_values = ", ".join(f"{name} {before} → {after}" for name, (before, after) in modified.items())
     new_values_only = ", ".join(f"{name}={after}" for name, (_, after) in modified.items())
     return next(
@@ -148,7 +159,7 @@ def _settings_that_fit(modified: dict[str, tuple[str, str]], max_width: int) -> 
 
 
 def _classify_result(view: IncidentView, outcome: Outcome) -> str:
-    """Classify a result. A pass with only part of the minimal fix counts as a partial fix."""
+    """Return "not fixed" unless the run passed, "partial fix" if it had only part of the minimal fix, else "fixed"."""
     if outcome.verdict != "PASS":
         return "not fixed"
     lacking = view.incident.missing_fix(outcome) if view.incident is not None else []

@@ -1,7 +1,7 @@
 """A diagram for the run panel that draws servers on a consistent-hashing ring, with their status inside it.
 
-Each arc is drawn with the last digit of its owner's name. If a server has been removed from the ring, the next server
-clockwise owns its arc.
+Each server is the home of the arc that ends at it, going clockwise. If a server has been removed from the ring, the
+next remaining server owns its arc. An arc is drawn with the last character of its owner's name: "3" for db3.
 
 The data comes from the `[[view.column]]` tables of the incident spec, which hold one value per server:
 - Column 0 is non-empty while the server is removed from the ring.
@@ -65,9 +65,9 @@ def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
 
 
 def _owner(run: RunView, primary: int) -> int:
-    """Return the index of the server that owns the arc of server `primary`.
+    """Return the index of the server that currently owns an arc. `primary` is the index of the arc's home server.
 
-    That is `primary` itself, or the next server that has not been removed. If all are removed, return `primary`.
+    The owner is the home server or, if that was removed, the next remaining one. If all are removed, return `primary`.
     """
     servers = run.view.ring
     after = [(primary + offset) % len(servers) for offset in range(len(servers))]
@@ -116,7 +116,7 @@ def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) ->
 
 
 def _text_of_server(run: RunView, ui: UiState, name: str, width: int) -> list[list[Span]]:
-    """Render a server's status, wrapping below its name if necessary."""
+    """Render the status lines of one server, wrapped to `width`. Return no lines if it has nothing to report."""
     parts = values_of_server(run, name, first=2)
     if not parts and not current_activity(run, name)[0]:
         return []

@@ -1,4 +1,8 @@
-"""Scrolling for the tables of the run screen. A table scrolls only while its pane is zoomed."""
+"""Scrolling for the tables on the run screen of an incident.
+
+A table scrolls only while its pane is zoomed (enlarged to fill the screen). Otherwise, it only counts the hidden rows.
+The scroll offset, `UiState.scroll`, is the number of rows above the first visible one.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +13,7 @@ from msgspec.structs import replace
 
 from tui.state import Row, UiState
 
-OFFSET_MAX = 100_000
+OFFSET_MAX = 100_000  # an offset beyond the end of any table
 
 
 def first_row(ui: UiState, hidden: int) -> int:

@@ -21,7 +21,7 @@ GAP = 1
 
 
 def racks(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
-    """Render racks side by side, with each server's values below its name if there is room."""
+    """Render the rack diagram: one column of server labels per rack, with values below each label if there is room."""
     servers_by_rack = run.view.racks
     rack_width = (width - 1) // len(servers_by_rack)
     servers_max = max(map(len, servers_by_rack.values()))
@@ -89,9 +89,9 @@ def _last_start_ns(process: ObservedProcess) -> int:
 
 
 def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]]:
-    """Render a server's values from column `first` on, each after its column title.
+    """Render a server's non-empty table values, each after its column title. Skip the columns before index `first`.
 
-    The title is omitted for a column that shows a state as a phrase (`Column.stage`), which needs no label.
+    A column that sets `stage` in the spec shows the server's state as a phrase, so its title is omitted.
     """
     parts: list[list[Span]] = []
     for i, column in enumerate(run.view.column):

@@ -6,8 +6,10 @@ in every tile, and in both the broken and the fixed run. The glyphs are:
 - A dot if there is no value.
 - Otherwise, the value's first letter.
 
-If the grid is too small, each glyph shows the worst of several rows, and the title gives the ratio (`1:4`). If a column
+If the grid is too small, each glyph shows the worst of several keys, and the title gives the ratio (`1:4`). If a column
 is named after a server, its tile also shows the state of that process.
+
+Below, "row" means a table row (a key), and "line" means a line on the screen. `i` is the index of a table column.
 """
 
 from __future__ import annotations

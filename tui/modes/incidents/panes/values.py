@@ -1,13 +1,14 @@
-"""Chooses the glyph and color of each value in a run panel, and draws gauges.
+"""Marks each value in an incident run's table as good or bad, for the run panel and its diagrams.
 
-The incident spec rates values with conditions such as `bad = "> 1"` (see `scenarios.spec.view`). The result is a rank:
--1 for bad (red ✖), 0 for neutral, or 1 for good (green ✓).
+The incident spec rates values with conditions such as `bad = "> 1"` (see `scenarios.spec.view`). A value is shown as:
+- Green ✓ if it is good.
+- Red ✖ if it is bad because of the incident's bug.
+- A warning (▒) if it is bad because of the injected fault. The fault is assumed to be the cause if the value is bad in
+  both the broken and the fixed run, or if the run passed.
+- Plain text otherwise.
 
-Red is reserved for effects of the bug. A bad value that also occurs in the other run, or in a run that passed, is an
-effect of the injected fault, and is shown as a warning (▒) instead.
-
-In every function, `name` is the name of a row of the run's table. `i` is the index of a column, or of a counter (a
-single value for the whole run).
+The module also marks counters, which are single values for the whole run, and draws gauges (bars beside numbers).
+In every function, `name` is the name of a table row, and `i` is the index of a column or counter.
 """
 
 from __future__ import annotations
@@ -19,17 +20,17 @@ from tui.widgets.drawing.spans import bar
 
 GAUGE_CELLS = 10
 CAUSED_BY_FAULT = ("▒", "warn")
-_STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}
+_STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad, neutral, good
 
 
 def style_of(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """Return the glyph and style of one table value, without the `is_fault_handled` exception of `glyph_and_style`."""
+    """Return the glyph and style of one table value. Unlike `glyph_and_style`, never show a bad value as good."""
     rank = rank_of_cell(run, name, i)
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, name, i) else _STYLES[rank]
 
 
 def counter_glyph_and_style(run: RunView, i: int) -> tuple[str, str]:
-    """Return the glyph and style of a counter."""
+    """Return the glyph and style of a counter. A total that is still too low stays neutral until the run is over."""
     counter = run.view.counter[i]
     rank = rank_of(counter, run.counters[i].compared)
     if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
@@ -43,7 +44,10 @@ def _may_still_reach_minimum(counter: Column) -> bool:
 
 
 def glyph_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """Return the glyph and style of one value. A bad value is shown as good if `is_fault_handled` is true for it."""
+    """Return the glyph and style of one table value. A bad value is shown as good if the fault was handled.
+
+    See `is_fault_handled` for that condition.
+    """
     rank = rank_of_cell(run, name, i)
     if rank < 0 and _is_caused_by_fault(run, name, i):
         return ("✓", "good") if is_fault_handled(run, name, i) else CAUSED_BY_FAULT

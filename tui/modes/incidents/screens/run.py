@@ -1,4 +1,10 @@
-"""The run screen: both run panels or their comparison, the timeline, the settings and the verdict."""
+"""The layout of the run screen, on which the user watches and compares the broken and fixed runs of one incident.
+
+From top to bottom, the screen shows:
+- The two run panels. Once the runs can be compared, the comparison pane ("differences") can replace them.
+- The timeline, which has one horizontal lane per process and a few for faults.
+- The settings pane ("toggles") beside the verdict pane.
+"""
 
 from __future__ import annotations
 
@@ -111,7 +117,7 @@ class RunScreen(ModeScreen):
         return incident_status_rows(view, ui, width)
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the panes that are shown with the focused pane on a small terminal. `nodes` is the number of lanes."""
+        """Return the panes to show with the focused pane, `chosen`, on a small terminal. `nodes` is the lane count."""
         free_lines = self.size.height - FRAME_LINES - TIMELINE_LINES_MAX_STACKED
         pairs = {"toggles": ("incident_verdict",), "incident_verdict": ("toggles",)}
         if chosen in ("broken", "canonical"):
@@ -119,7 +125,10 @@ class RunScreen(ModeScreen):
         return pairs.get(chosen, ())
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Size the timeline for `nodes` lanes, within the space that a comparison leaves. Run panels get the rest."""
+        """Set the sizes of the timeline, settings and verdict panes. The run panels get the remaining space.
+
+        `nodes` is the number of timeline lanes. `stacked` is true if a small terminal shows two panes at once.
+        """
         self.query_one("#toggles").styles.width = (
             "1fr" if self.single else min(self._settings_width, self.size.width * 3 // 5)
         )
