@@ -76,7 +76,8 @@ class DashboardOptions(NamedTuple):
 class FaultlineApp(App[None]):
     """The dashboard. `run()` returns when the user quits. The caller opens and closes the session.
 
-    `selectors` overrides the `rows` functions of panes by name.
+    `initial` is the cluster view (the state of the cluster) at the start of the session. A *selector* is the function
+    that computes the rows of a pane; `selectors` replaces the default ones, by pane name.
     """
 
     TITLE = "faultline"

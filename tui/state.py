@@ -3,7 +3,7 @@
 A *mode* is one feature of the dashboard, such as the lab or the debugger. The *shell* is the part common to all modes.
 
 UI state holds what the user has selected, never facts about the cluster. The shell owns the fields of `UiState`. Each
-mode keeps its own fields in a `ModeState` record inside it.
+mode keeps its own fields in a *record*, an instance of its `ModeState` subclass, in `UiState.records`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,8 @@ from msgspec.structs import replace
 
 HOME_SCREEN = "live"
 
-# A span is text and the name of a style ("leader", "side.a", "phi.7", "dim"). Rows are hashable cache keys.
+# A span is a piece of text and its style name, such as "leader" or "dim" (see `tui.widgets.drawing.glyphs`).
+# A row is one screen line of spans. Rows are hashable, so that they can be cache keys.
 Span = tuple[str, str]
 Row = tuple[Span, ...]
 
@@ -126,7 +127,8 @@ class UiState(msgspec.Struct, frozen=True):
         observer: Whether this client is read-only.
         presenting: Whether presentation mode, for showing the dashboard to an audience, is on.
         pressed: The most recent keys with their labels, in presentation mode.
-        mode: The kind of session: "LIVE" or "REPLAY". `speed` and `paused` apply to a replay.
+        mode: The kind of session, "LIVE" or "REPLAY" (unrelated to dashboard modes). `speed` and `paused` apply to a
+            replay.
         status: The last command and its response.
         has_lab: Whether the session has a lab or a recording of one.
         waiting: A short label for background work that waits for the user, or "". Title bars show it as a badge.

@@ -1,8 +1,12 @@
-"""Turns changes of cluster state into sentences for screen readers and braille displays.
+"""Turns changes of cluster state into sentences for screen readers and braille displays (the `--lines` option).
+
+Faults and command results are announced at once. The *status*, a sentence that summarizes the cluster's state, is
+announced only after that state has *settled* (lasted for `SETTLED_US`), so that the user is not flooded. A state that
+keeps changing is announced after `MAX_DELAY_US`.
 
 Invariants:
-- A transient state is reported once, after it has passed, so that the listener is not flooded.
-- Growing counters are not announced.
+- A brief period with no leader or several leaders is reported once, after it has passed.
+- A change in a counter alone is not announced.
 """
 
 from __future__ import annotations

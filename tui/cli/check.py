@@ -1,4 +1,8 @@
-"""`faultline check HISTORY…`: check client histories for linearizability and show a small counterexample."""
+"""`faultline check HISTORY…`: check client histories for linearizability and show a small counterexample.
+
+A *history* is a log of client operations with their invocations and results. It is read from a text file, from standard
+input, or from a lab recording, which is recognized by the magic bytes `MARK`.
+"""
 
 from __future__ import annotations
 
@@ -165,7 +169,8 @@ class CheckOptions(NamedTuple):
     """The options of one `check` invocation.
 
     Attributes:
-        model: The name of the data model of each key (`--model`).
+        model: The name of the data model of each key (`--model`), or "" to infer it.
+        format: The name of the input format (`--format`), or "" to detect it.
         steps: The maximum number of search steps.
         initial: The initial value of every key, or `UNSTATED` if the user gave none.
         has_several_histories: Whether several histories are checked. A multi-line report then ends with an empty
@@ -216,7 +221,10 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
 
 @contextmanager
 def _without_garbage_collection() -> Iterator[None]:
-    """Disable garbage collection while loading. All records stay live, and scanning them costs 10% of the time."""
+    """Disable garbage collection while a history loads, then exclude all existing objects from it (`gc.freeze`).
+
+    The loaded records all stay live, and scanning them would cost 10% of the time.
+    """
     was_enabled = gc.isenabled()
     gc.disable()
     try:

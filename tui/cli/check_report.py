@@ -1,7 +1,7 @@
 """Formats the results of `faultline check` as text and as JSON.
 
-A witness is a small set of operations on one key that cannot be linearized. Its culprit is the operation whose result
-the others cannot explain.
+A *witness* is a small set of operations on one key that cannot be linearized. Its *culprit* is the operation whose
+result the others cannot explain. A key is *undecided* if the checker could neither prove nor refute linearizability.
 """
 
 from __future__ import annotations
@@ -209,6 +209,11 @@ def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int,
 def build_json_report(
     operations: Operations, result: HistoryResult, witnesses: list[Witness], elapsed_ms: float
 ) -> dict[str, Any]:
+    """Build the `--json` report of one history. Only the first witness is included.
+
+    `first_values` lists, for each key whose verdict depends on its initial value, the initial values that make it
+    linearizable. `passed_over` counts the skipped input by category.
+    """
     return {
         "verdict": result.verdict,
         "model": operations.model,

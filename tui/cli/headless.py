@@ -1,4 +1,6 @@
-"""`faultline live --headless`: start a lab, run a script, heal, run the final checks and print a report.
+"""`faultline live --headless`: run a fault script on a lab without the dashboard, and print a report.
+
+After the script, all faults are healed. The *final check* then verifies that no acknowledged write was lost.
 
 Invariants:
 - All faults are healed and the acknowledged writes are verified before the lab stops.
@@ -41,7 +43,11 @@ EXITS_SHOWN_MAX = 20  # on standard error
 
 
 def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, lines: bool = False) -> int:
-    """Run a lab with a script, print the report and return the exit code. With `lines`, also print live events."""
+    """Start a lab, run the script `steps`, print the report and return the exit code.
+
+    The final check starts no earlier than `for_us` after the cluster is ready. With `lines`, also print events as they
+    occur, and format the text report for screen readers.
+    """
     run, interrupted = asyncio.run(_run(spec, steps, for_us, lines))
     reporter = run.reporter
     document = reporter.document()
@@ -105,7 +111,10 @@ def _stop_on_signals(interrupt: asyncio.Event) -> None:
 
 
 class _HeadlessRun:
-    """Drives one headless run and feeds its events to a `Reporter`."""
+    """Drives one headless run and feeds its events to a `Reporter`, which builds the report.
+
+    `steps` are the lines of the script. With an `announcer`, events are also printed as sentences.
+    """
 
     def __init__(self, session: LiveSession, steps: Steps, announcer: Announcer | None = None) -> None:
         self._session = session

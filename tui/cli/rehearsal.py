@@ -1,7 +1,9 @@
 """`faultline demo --rehearse`: run and record the demo's incidents without the UI.
 
-As in the demo, each run's processes start in advance, and the run is *ready* when it only waits for its workload to
-start. A rehearsal checks the verdicts, and measures the two delays that the audience would notice:
+Each incident runs twice: as the broken variant, and then as the fixed variant (`side` selects one of the two). As in
+the demo, a run's processes start in advance. The run is *ready* once only its workload remains to be started.
+
+A rehearsal checks the verdicts, and measures the two delays that the audience would notice:
 
 - from the start until the broken run is ready;
 - from the broken run's verdict until the fixed run is ready.
@@ -49,7 +51,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
 
 
 class Rehearsal:
-    """Rehearses incidents one at a time. Call `close` after the last one."""
+    """Rehearses incidents one at a time, with their records under `runs`. Call `close` after the last one."""
 
     def __init__(self, runs: Path) -> None:
         self._view_changed = asyncio.Event()

@@ -1,6 +1,7 @@
 """Runs an incident for the commands that need several runs in a row: `pair`, `matrix` and `meta`.
 
-A run that cannot start does not discard the earlier verdicts.
+If the first run cannot start, the command fails. If a later run cannot start, it gets the verdict ERROR, so that the
+earlier verdicts are still reported.
 
 The *scale* (`--scale`) is the factor that multiplies all of an incident's durations. `run_autoscaled` adjusts it to the
 machine's load before each run, so that an overloaded machine is not mistaken for the effect of a setting.
@@ -24,7 +25,10 @@ if TYPE_CHECKING:
 
 
 def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
-    """Run an incident. If the environment fails, raise on the `first` run and return an ERROR outcome on later ones."""
+    """Run an incident once, and store its records under the directory `runs`.
+
+    `first` marks the first run of the series, which propagates `EnvironmentFailed`. Later runs return an ERROR outcome.
+    """
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run
     from scenarios.spec.model import resolve_settings
@@ -43,7 +47,8 @@ def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool)
 def run_autoscaled(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
     """Like `run_one`, but raise the scale to what the machine's load requires.
 
-    If the run ends before its workload finishes, retry once with a larger scale.
+    If the run is VACUOUS (it proved nothing) and its workload did not finish, retry once with a larger scale, unless
+    the scale is already at its limit.
     """
     from scenarios.records import Records
 

@@ -1,8 +1,8 @@
 """Draws the dashboard's top two rows while Textual loads, so that the user sees the first election at once.
 
 Invariants:
-- The rows are the dashboard's own title bar and summary bar (`pulse`), drawn in the terminal's default palette.
-- The terminal is restored unless it has been handed over to the dashboard.
+- The rows are the dashboard's own title bar and summary bar, drawn in the terminal's default palette.
+- On exit, `Splash` leaves the terminal's alternate screen, unless the dashboard has taken over (`Splash.hand_over`).
 """
 
 from __future__ import annotations

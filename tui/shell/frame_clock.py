@@ -74,7 +74,7 @@ class FrameClock:
             self._is_due_for_counters = counters_only
 
     def request_for_response(self, *, urgent: bool = False) -> None:
-        """Schedule a frame for an event that a key may have caused.
+        """Schedule a frame for a cluster event that may be the result of a key press, such as the start of a fault.
 
         The frame is painted as quickly as after a key press if a key was pressed recently, or if `urgent` is set.
         """

@@ -25,7 +25,14 @@ _LINES_MAX = 20  # of one entry; none comes close
 
 
 class Entry(Protocol):
-    """A key or command (`tui.shell.help_entries`)."""
+    """A key or command to list, as implemented by `tui.shell.help_entries.HelpEntry`.
+
+    Attributes:
+        topic: The heading under which the entry is listed.
+        label: The short name beside the keys.
+        text: The description that follows the label.
+        allowed: Whether the user may use the entry now. If not, it is drawn as disabled.
+    """
 
     @property
     def topic(self) -> str: ...
@@ -101,6 +108,7 @@ def with_legend(rows: list[Row], legend: Legend, ui: UiState, query: str, width:
 
 
 def _key_column(width: int) -> int:
+    """Return the width of the key list: all of `width`, or what remains beside the legend in a wide terminal."""
     return width - LEGEND_CELLS - len(DIVIDER) if width >= TWO_COLUMNS_MIN_WIDTH else width
 
 

@@ -1,12 +1,15 @@
-"""Limits how often a pane's content changes, by painting it from a slightly older view (a snapshot of its data).
+"""Limits how often the dashboard's panes change, for large clusters and for users who prefer reduced motion.
 
-By default, only the node-by-node matrices of large clusters are throttled. With the setting `motion = "reduced"`, all
-panes are.
+A *view* is an immutable snapshot of the data that panes show. A *throttled* pane keeps being painted from the same view
+until its update period has passed.
+
+- `Motion`, the default, throttles only the *matrices* (panes with a cell for each pair of nodes) of large clusters.
+- `ReducedMotion`, selected by the setting `motion = "reduced"`, throttles all panes.
 
 Invariants:
 - With reduced motion, a cell changes at most four times a second, which is two flashes (WCAG 2.3.1 allows three).
 - A throttled update is delayed, never dropped. `Motion.has_delayed_update` signals that another frame is needed.
-- Changes to the set of nodes, and a lab that freezes or stops, are shown immediately, because keys depend on them.
+- A change to the set of nodes, or a lab that freezes or stops, is shown immediately, because it affects what keys do.
 """
 
 from __future__ import annotations
@@ -61,7 +64,7 @@ class Motion:
 
 
 class ReducedMotion(Motion):
-    """Updates metrics at most four times a second and charts once a second, even while keys are pressed."""
+    """Throttles charts (`Mode.animated_panes`) to one update a second and all other panes to four, even on input."""
 
     def period_s(self, pane: str, view: View) -> float:
         return CHARTS_PERIOD_S if pane in self._modes.animated_panes else METRICS_PERIOD_S

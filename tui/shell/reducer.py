@@ -1,4 +1,7 @@
-"""The changes that user input makes to `UiState`, and `reduce`, which applies them.
+"""Defines how user input changes the dashboard's UI state (`UiState`).
+
+Each class describes one *change*, such as scrolling or opening a prompt. `Store.dispatch` passes a change to `reduce`,
+which returns the new state. Parameters named `action` hold a change, not a key binding (`tui.shell.action.Action`).
 
 Invariant: `reduce` is pure and never accesses the cluster. A change carries whatever context it needs, such as the
 number of panes.
@@ -34,13 +37,21 @@ class PaneChosen(msgspec.Struct, frozen=True):
 
 
 class FlagToggled(msgspec.Struct, frozen=True):
-    """Toggles "zoom", "presenting" or "armed"."""
+    """Toggles the `UiState` field named `flag`.
+
+    - "zoom": the focused pane is enlarged to replace the other panes.
+    - "presenting": presentation mode is on, which shows the dashboard to an audience.
+    - "armed": keys may inject faults.
+    """
 
     flag: str
 
 
 class KeyPressed(msgspec.Struct, frozen=True):
-    """Records a key and its label for display in presentation mode."""
+    """Adds to the recent key presses that presentation mode displays. It has no effect outside that mode.
+
+    `key` is the text to display: a key with its label, such as "p Partition", or the key alone if typed in a prompt.
+    """
 
     key: str
 
@@ -121,7 +132,7 @@ Change = (
 
 
 def reduce(ui: UiState, action: Change) -> UiState:
-    """Return the state after `action`."""
+    """Return the UI state that results from applying the change `action` to `ui`."""
     if isinstance(action, ModeChange):
         return action.apply(ui)
     return _RULES[type(action)](ui, action)

@@ -1,13 +1,16 @@
-"""The dashboard's store: the cluster view, the modes' views, the UI state, and their listeners.
+"""`Store`: holds the data that the dashboard displays, and notifies listeners when it changes.
+
+It holds the cluster view, the UI state (what the user has selected), and the view of each mode (dashboard feature) that
+has data of its own.
 
 A *view* is an immutable snapshot of the data that screens show. A *reconciler* is a function that corrects the UI state
 after a change, for example when the selected node no longer exists.
 
 Invariants:
-- `view` changes only by applying events or by seeking in a recording. A mode's view changes only through `publish`.
-- Reconcilers run after every action and every change of a view, so that painting never has to repair a selection.
+- The cluster view changes only through `feed` and `jump`. A mode's view changes only through `publish`.
+- Reconcilers run after every `dispatch` and every change of a view, so that painting never has to repair a selection.
 - Listeners are called once per change and read what they need.
-- A command response belongs to the client and request that sent it. Other clients' commands appear only in the view.
+- `feed` returns only the responses to this client's commands. Other clients' commands appear only in the view.
 """
 
 from __future__ import annotations
@@ -58,7 +61,11 @@ class CommandResponse(msgspec.Struct, frozen=True):
 
 
 class Store:
-    """Holds the dashboard's state and notifies listeners of every change."""
+    """Holds the dashboard's state and notifies listeners of every change.
+
+    `view` is the cluster view. `client_name` is this client's name in the lab, which identifies the responses to its
+    commands. If it is "", responses are matched by request ID alone.
+    """
 
     def __init__(self, view: ClusterView, ui: UiState, client_name: str = "") -> None:
         self.view = view

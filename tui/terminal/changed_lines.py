@@ -1,6 +1,7 @@
 """Speeds up the dashboard's frames by writing only the changed lines of panes, bypassing Textual's compositor.
 
-Invariant: if anything other than whole lines of an uncovered pane has changed, Textual renders the frame.
+The compositor normally combines all widgets into a frame. A `RowPane` can render its own lines, so that step is skipped
+when only whole lines of panes have changed and no other widget covers them. Textual renders every other frame.
 """
 
 from __future__ import annotations

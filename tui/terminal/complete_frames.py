@@ -1,4 +1,7 @@
-"""Prevents flicker: delays a frame until every visible pane has rows for its current size.
+"""`CompleteFrames`: the base class that keeps the dashboard's screens from flickering when they open or are resized.
+
+Textual would draw the new layout at once, before the app has computed the rows of its panes. This class delays the
+frame until it is *complete*: every visible pane has rows for its current size.
 
 Invariant: nothing is delayed indefinitely. Delayed regions are painted with the next frame, and after `DELAY_S_MAX`
 even an incomplete frame is written.
@@ -18,7 +21,7 @@ DELAY_S_MAX = 0.25
 
 
 class CompleteFrames(Screen[Any]):
-    """A screen of row panes that suppresses the empty frame that Textual would write on mount and after a resize."""
+    """A screen of `RowPane` widgets that delays incomplete frames, and writes only the changed lines where it can."""
 
     _delayed_since_s = 0.0
     _panes: tuple[RowPane, ...] = ()

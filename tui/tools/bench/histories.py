@@ -1,4 +1,8 @@
-"""Generates the input of `bench check`: reproducible histories of client operations on a correct key-value store."""
+"""Generates the input of `bench check`: reproducible histories of client operations on a correct key-value store.
+
+A history has two JSON records per operation: its invocation ("invoke") and its result ("ok", "fail", or "info" for an
+unknown outcome). As in Jepsen, `process` is the client and `f` is the operation type.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +21,7 @@ class HistorySpec(msgspec.Struct, frozen=True):
 
     Attributes:
         what: The label in the report.
+        operations: The total number of operations, divided evenly among the `keys` keys.
         clients: Concurrent clients per key.
         fs: The operation types to sample from. Repeats increase the weight.
         unknown: The probability that a write ends with an unknown outcome.

@@ -84,8 +84,10 @@ class Pilot:
 def press(terminal: Terminal, keys: str, sight: ScreenCondition) -> float | None:
     """Type `keys`, and return the ms from the last key until the screen meets the condition `sight`.
 
-    Return None on a timeout. An escape sequence counts as one key. Raise `EnvironmentFailed` if the screen already
-    meets the condition before the last key, and continues to.
+    An escape sequence counts as one key. Return None if the effect does not appear within `EFFECT_WITHIN_S`.
+
+    The last key is typed only once `sight` is false, because the effect could not be timed otherwise. Raise
+    `EnvironmentFailed` if that does not happen within `START_WITHIN_S`.
     """
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:
@@ -101,7 +103,7 @@ def press(terminal: Terminal, keys: str, sight: ScreenCondition) -> float | None
 
 
 def node_glyphs(screen: Screen) -> str:
-    """Return the node glyphs of the status strip, which are in brackets in the second row."""
+    """Return one state glyph per node, such as ★ for the leader, from the brackets in the screen's second row."""
     return "".join(_BRACKETS.findall(screen.row(1)))
 
 

@@ -1,7 +1,8 @@
 """Conditions that select the moment in a recording at which a screenshot is taken.
 
-Fixed times would not work, because election timing differs between runs. If a run never meets the condition, no
-screenshot is taken.
+A *condition* is a predicate on the cluster view (the cluster's state at one moment). `catalog` assigns one to each lab
+screenshot. Fixed times would not work, because election timing differs between runs. If a run never meets the
+condition, no screenshot is taken.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ def healthy(view: ClusterView) -> bool:
 
 
 def stale_leader(view: ClusterView) -> bool:
-    """Check for a new leader, a stale leader and a paused node."""
+    """Check for a leader, a paused node, and a stale leader (a node that still claims to lead an older term)."""
     return {"leader", "stale", "paused"} <= set(states_of(view).values())
 
 
@@ -75,7 +76,7 @@ def rumour_stopped_by_partition(view: ClusterView) -> bool:
 
 
 def split_view(view: ClusterView) -> bool:
-    """Check for a partition in which the number of distinct opinions on which nodes are up equals that of its sides."""
+    """Check for a partition with as many different gossip views of the set of live nodes as it has sides."""
     return len(view.sides) > 1 and live_set_count(view) == len(view.sides)
 
 

@@ -1,4 +1,6 @@
-"""Scrolls through a list of blocks, each of one or more rows, in a pane that cannot show them all.
+"""Selects the visible part of a list that is too long for its pane, keeping the selected item in view.
+
+A *block* is one list item, rendered as one or more rows. `at` is the index of the selected block.
 
 Invariant: if blocks are hidden, the last row says how many, and which key reaches them.
 """
@@ -19,7 +21,10 @@ def visible_blocks(blocks: Sequence[Sequence[Row]], at: int, height: int) -> ran
 
 
 def blocks_around(blocks: Sequence[Sequence[Row]], at: int, height: int, key: str = "↑↓") -> list[Row]:
-    """Return the rows of the blocks that fit around block `at`, followed by a count of the hidden ones."""
+    """Return the rows of the blocks that fit around block `at` in `height` rows.
+
+    If blocks are hidden, the last row counts them and shows `key`, the label of the keys that scroll the list.
+    """
     if sum(map(len, blocks)) <= height:
         return [*chain(*blocks)]
     shown = visible_blocks(blocks, at, height - 1)

@@ -1,4 +1,6 @@
-"""The style names that panes may use, and the ASCII fallbacks of their glyphs.
+"""The style names that panes may use, and the ASCII fallbacks of their glyphs (non-ASCII symbols) for `--ascii`.
+
+A pane labels each piece of text with a *style name*, such as "warn". `tui.widgets.themes` maps the names to colours.
 
 Invariants:
 - Every glyph is one cell wide in every terminal, so `len` gives the width. Glyphs that some fonts draw wide

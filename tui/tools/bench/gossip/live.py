@@ -1,6 +1,7 @@
 """Measures the spread of rumors among real node processes, for `bench gossip`.
 
-It drives a lab with the `tune`, `loss` and `rumor` commands. `results` defines cases, trials and rounds.
+It drives a lab with the `tune`, `loss` and `rumor` commands. A *case* is one combination of cluster size, fan-out and
+message loss, and a *trial* times one rumor until every node has it. The `results` module has the result types.
 """
 
 from __future__ import annotations
@@ -20,13 +21,13 @@ from tui.tools.bench.gossip.results import Case, CaseResult, Spread, summarize_c
 from tui.tools.bench.lab import BenchLab
 from tui.tools.bench.report import Progress
 
-_WITHIN_S: Final = 30.0
+_WITHIN_S: Final = 30.0  # the timeout for startup, for a change of settings, and for the traffic counters
 # The time for new settings to reach every node, in gossip rounds.
 _SETTLE_ROUNDS: Final = 4
 
 
 async def measure_live(tell: Progress, cases: Sequence[Case], trials: int, seed: int) -> list[CaseResult]:
-    """Run the trials of cases that have the same number of nodes, in one lab."""
+    """Run `trials` trials of each case in one lab. All cases must have the same size. `tell` prints progress."""
     spec = LabSpec(nodes=cases[0].nodes, seed=seed, workload_rate=0)
     interval_us = policy_of(spec).gossip.interval_us
     rng = random.Random(seed)

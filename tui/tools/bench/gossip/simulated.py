@@ -1,4 +1,8 @@
-"""Measures the spread of rumors in a simulated cluster, for `bench gossip`. `results` defines cases and trials."""
+"""Measures the spread of rumors in a simulated cluster, for `bench gossip`.
+
+A *case* is one combination of cluster size, fan-out and message loss, and a *trial* times one rumor until every node
+has it. The `results` module has the result types.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ _POLICY: Final = GossipPolicy()
 
 
 def measure_simulated(tell: Progress, cases: Sequence[Case], trials: int, seed: int) -> Iterator[CaseResult]:
-    """Run the trials of cases that have the same number of nodes, in one cluster."""
+    """Run `trials` trials of each case in one cluster. All cases must have the same size. `tell` prints progress."""
     cluster = GossipCluster(cases[0].nodes, _POLICY, seed)
     rng = SeededRng(seed, "origins")
     # A node's first round is followed by a random delay. After that, its rounds are evenly spaced.

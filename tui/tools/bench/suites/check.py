@@ -52,9 +52,10 @@ PARAMETERS: list[click.Parameter] = [
     ),
 ]
 
-AT_ONCE = 150
-AT_ONCE_MS = 50.0
-LONG_CLIENTS = 8
+AT_ONCE = 150  # the number of operations in the history in which all operations overlap
+AT_ONCE_MS = 50.0  # the performance target for the median time to check that history
+LONG_CLIENTS = 8  # the number of clients in the history of `--long`
+# The other types of history to generate.
 LOADS = (
     HistorySpec("register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER_OPERATIONS, unknown=0.01),
     HistorySpec("register, 10k ops, 20 clients, 1 key", 10_000, 20, 1, REGISTER_OPERATIONS),
@@ -117,7 +118,10 @@ def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
 
 
 def _measure_long_history(tell: Progress, operations: int) -> list[dict[str, Any]]:
-    """Time `faultline check` on a long history, and on the same history with a corrupted read."""
+    """Time `faultline check` for `--long`: on one long history, and on a copy with a stale read near the end.
+
+    Unlike the other histories, each is checked only once and timed by the wall clock.
+    """
     tell(f"generating {operations} operations on one key")
     history = generate_history(
         HistorySpec("long", operations, LONG_CLIENTS, 1, REGISTER_OPERATIONS, unknown=0.001), seed=1

@@ -25,6 +25,7 @@ from tui.tools.bench.baselines.pysyncobj import SETTINGS, PySyncObj
 from tui.tools.bench.parameters import Numbers
 from tui.tools.bench.report import Progress, Report, Target, table
 
+# The configurations of each system that `--against` accepts. Such a system is called a *baseline* or `peer` below.
 BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(SETTINGS)}
 OURS = Faultline.name
 
@@ -123,7 +124,10 @@ def _metrics(found: LoadResult) -> dict[str, float]:
 
 
 def _ratios(figures: Results, peer: str, concurrency: int) -> tuple[float, float]:
-    """Return faultline's median (throughput, CPU per operation) ratios to the baseline's best setting per round."""
+    """Return faultline's throughput and CPU time per operation, each as a ratio to the baseline system `peer`.
+
+    Each round is compared with the baseline's fastest configuration in that round. The results are the median ratios.
+    """
     per_s = []
     cpu = []
     for number, ours in enumerate(figures[OURS, concurrency]):
