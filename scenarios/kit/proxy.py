@@ -1,12 +1,16 @@
 """A fault-injecting proxy process for one network link.
 
-It relays either raw bytes to a backend server, or RPC frames (`scenarios.kit.rpc`) to another process. It can also run
-in front of one member of a cluster, where it treats the connections from each other member as a separate link.
+The runner starts one on each link of an incident that supports faults, and sends it rules (`SetLinkRules`) that
+partition, delay or reset the link, or drop its messages. The caller is the process that connects to the proxy, and the
+target is the process behind it.
+
+The proxy relays either raw bytes to a backend server, or RPC frames (`scenarios.kit.rpc`) to another process. In front
+of one member of a cluster, it has several callers, the other members, and treats each as a separate link.
 
 Process arguments:
-    src, dst: The names of the link's endpoints.
-    listen: A port on 127.0.0.1, or a Unix socket path.
-    target: A port on 127.0.0.1, HOST:PORT, or a Unix socket path.
+    src, dst: The names of the caller and the target.
+    listen: The proxy's own address: a port on 127.0.0.1, or a Unix socket path.
+    target: The target's address: a port on 127.0.0.1, HOST:PORT, or a Unix socket path.
     calls: Whether the traffic consists of RPC frames.
     delay_ms, jitter_ms: The latency of the healthy link.
     callers: In front of a cluster member only: the PID file of each calling process, by name.
@@ -107,7 +111,7 @@ class Proxy:
         self.process.send_to_runner(RulesApplied(self.process.name, route.version))
 
     def _rules_both_ways(self, caller: str) -> tuple[LinkRule, LinkRule]:
-        """Return the rules for the forward and return directions of the caller's link."""
+        """Return the rules from the caller to the target, and from the target to the caller."""
         callee = self.process.args["dst"]
         forward, backward = (
             self._rules.get(pair) or LinkRule(LinkFault(*pair)) for pair in ((caller, callee), (callee, caller))
@@ -125,7 +129,7 @@ class Proxy:
         return True
 
     def faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
-        """Return the forward and return faults of the caller's link, combined with the healthy link's latency."""
+        """Return the faults from the caller to the target and back, each with the healthy link's latency added."""
         forward, backward = (
             compose_links(self._base_latency(rule.fault), rule.fault) for rule in self._rules_both_ways(caller)
         )
@@ -174,7 +178,7 @@ class _UnidentifiedConnection(asyncio.Protocol):
 
 
 class _Connection:
-    """A proxied connection: a socket to the client, a socket to the target, and a delay queue in each direction."""
+    """A proxied connection: a socket to the caller, a socket to the target, and a delay queue in each direction."""
 
     def __init__(self, proxy: Proxy, caller: str) -> None:
         self.proxy = proxy
@@ -194,7 +198,7 @@ class _Connection:
         self.apply_rules()
 
     def apply_rules(self) -> None:
-        """Apply the current faults to both directions, and dial the target once the link allows it."""
+        """Apply the current faults to both directions, and connect to the target once neither is partitioned."""
         forward, backward = self.proxy.faults(self.caller)
         self.client_end.outgoing.set_fault(forward)
         self.target_end.outgoing.set_fault(backward)
@@ -220,7 +224,8 @@ class _Connection:
     def inspect_frame(self, end: _ConnectionEnd, body: bytes) -> tuple[float, bool]:
         """Return how long to delay an RPC frame in milliseconds, and whether to forward it at all.
 
-        Raise `ProtocolError` if the frame is malformed.
+        `end` is the socket that received the frame. Only responses are delayed or dropped here. Raise `ProtocolError`
+        if the frame is malformed.
         """
         if end is self.client_end:
             self._in_flight_calls.track(REQUEST_CODEC.decode_body(body))
@@ -246,6 +251,7 @@ class _Connection:
             self.proxy.closed(self)
 
     def reset(self) -> None:
+        """Close both sockets at once, and discard the queued data."""
         self.client_end.abort()
         self.target_end.abort()
         self.proxy.closed(self)

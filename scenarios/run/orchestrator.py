@@ -1,11 +1,15 @@
 """Drives one incident run through its phases: start servers and processes, arm failpoints, run the workload, shut down.
 
+`runner` prepares the run's directories and ports, and hands them to an `Orchestrator`, which owns the run until its
+processes have exited. The workload is the work that the incident's client processes perform.
+
 A failpoint is a named place in a process's code; arming it makes the process inject a fault there. The operator is the
-user who enters commands during the run. All processes are forked by one parent, the zygote.
+user who enters commands during the run. All processes are forked by one parent, the zygote, which sends a `Report`
+whenever one of them starts, stops, continues or exits.
 
 Invariants:
-- The workload begins once all processes are ready and all failpoints are armed. A process that starts on a trace
-  event counts as part of the workload.
+- The workload begins once all processes are ready and all failpoints are armed. The exception is a process with
+  `start_on` in the incident spec, which starts only when its trace event occurs.
 - A process that exits early fails the run, unless a fault or the server's restart policy accounts for the exit.
 """
 
@@ -50,7 +54,7 @@ _KIT_ENTRY = "scenarios.kit.process:run"
 
 
 class RunEnvironment(msgspec.Struct, frozen=True):
-    """The environment of a run.
+    """The directories, servers and proxies that were prepared for a run.
 
     Attributes:
         records: The directory for the records, which is kept after the run.
@@ -68,13 +72,14 @@ class _RunEnded(Exception):
 
 
 class Orchestrator:
-    """Tracks which processes are ready, armed and done, and routes their messages to the fault timeline.
+    """Runs one incident: starts its processes, passes their messages to the fault `Timeline`, and executes commands.
 
     Args:
+        workload: The input generated from the seed, which replaces `$workload` in process arguments.
         supervisor, faults, phases: The run's files `supervisor.jsonl`, `faults.jsonl` and `phases.jsonl`.
         failpoints: The failpoints that an operator may arm.
         freeze_options: Enables freezing. None for a run that cannot be frozen.
-        waits_for_go: Whether to delay the workload until an attached client sends `GO`.
+        waits_for_go: Whether to delay the workload until an attached UI sends the command `GO`.
     """
 
     def __init__(
@@ -154,7 +159,10 @@ class Orchestrator:
         self._failpoints = failpoints
 
     async def run(self, zygote_pid: int, channel: socket.socket) -> str:
-        """Run the incident. Return why the run itself failed, or "" if its records can be checked."""
+        """Run the incident. Return why the run itself failed, or "" if its records can be checked.
+
+        `channel` is the socket to the zygote. Violations are not a failure here: the oracle finds them afterwards.
+        """
         self._task = asyncio.current_task()
         for signum in (signal.SIGTERM, signal.SIGHUP):
             if signal.getsignal(signum) is not signal.SIG_IGN:  # respect nohup
@@ -190,7 +198,7 @@ class Orchestrator:
         return tuple(self._unexpected_exits)
 
     def interrupt(self) -> None:
-        """Cancel the run for an orderly shutdown, as SIGINT does. Later calls do nothing: they would abort it."""
+        """Cancel the run for an orderly shutdown, as SIGINT does. Ignore later calls, which would abort the cleanup."""
         task = self._task
         self._task = None
         if task is not None:
@@ -249,6 +257,7 @@ class Orchestrator:
         return arms
 
     async def _open_servers(self, tasks: asyncio.TaskGroup) -> None:
+        """Start all backend servers, and wait until they respond to requests."""
         servers = self._environment.servers
         for injector in servers.injectors:
             injector.begin(tasks, self._on_rules_applied, self._fail)
@@ -265,16 +274,19 @@ class Orchestrator:
         self._state_changed.set()
 
     def _launch(self, name: str) -> None:
+        """Start the backend server `name`."""
         servers = self._environment.servers
         launch = servers.launch(name, self._environment.proxies.urls(name, {**servers.urls, **servers.peers}))
         self._processes.start(name, launch.entry, launch.payload)
 
     def _start(self, proc: ProcessSpec) -> None:
+        """Start one of the incident spec's application processes."""
         self._start_process(
             proc.name, proc.module, resolve_arguments(proc, self._settings, self._workload, self._params.scale)
         )
 
     def _start_process(self, name: str, app: str, args: dict[str, Any]) -> None:
+        """Start an application process or proxy that runs the module `scenarios.<app>`."""
         environment = self._environment
         start = control.ProcessConfig(
             name=name,
@@ -355,7 +367,7 @@ class Orchestrator:
     # ---- waiting ------------------------------------------------------------------------------------------------
 
     async def _wait_until_empty(self, pending: Callable[[], set[str]], problem: str) -> None:
-        """Wait until `pending()` is empty. On timeout, fail the run with its names followed by `problem`."""
+        """Wait until `pending()` returns no names. On timeout, fail the run with the error "NAMES `problem`"."""
         timeout_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
             async with asyncio.timeout(timeout_s):
@@ -368,7 +380,7 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_go(self) -> None:
-        """Wait for `GO` if the run was asked to. There is no timeout: the presenter ends the run by detaching."""
+        """Wait for `GO` if `waits_for_go` was set. There is no timeout: the UI ends the run by detaching."""
         if self._awaiting_go:
             self._record_phase("waiting")
         await self._wait_while(lambda: self._awaiting_go)
@@ -382,7 +394,7 @@ class Orchestrator:
             raise _RunEnded
 
     async def _wait_for_workload(self) -> None:
-        """Wait until every started client is done and every timed fault has been injected.
+        """Wait until every started client is done and every timed or triggered fault has taken effect.
 
         Reaching the run's duration is not a failure: the records show what was left undone.
         """
@@ -477,5 +489,6 @@ class Orchestrator:
         self._state_changed.set()
 
     def _fail(self, why: str) -> None:
+        """Mark the run as failed, which ends it. Only the first reason is kept."""
         self._failure = self._failure or why
         self._state_changed.set()

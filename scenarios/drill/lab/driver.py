@@ -1,12 +1,17 @@
 """The `Driver` for the lab drill, in which the trainee diagnoses a fault in one long-lived Raft cluster.
 
-A batch is a fixed period of the cluster's operation. The trainee's operations, such as a leadership transfer, are
-presented as settings, so that the console works as in an incident drill.
+A batch is a fixed period of the cluster's operation. Baseline batches run before the fault, and affected batches after.
+
+The trainee's operations are presented as settings, so that the console works as in an incident drill:
+- `repair` sends a simulated repair crew, which heals the fault only if the trainee's last diagnosis is right.
+- `transfer` moves the leadership to a node.
+- `replace` replaces a node with a new one.
 
 Invariants:
 - The fault is injected into the real cluster once, and stays until the trainee repairs or mitigates it.
-- A violation is one second during which an alert was firing. A batch whose throughput is well below the baseline is
-  not clean either.
+- A violation is one second during which an alert was firing.
+- A batch's served share is its throughput relative to the best baseline batch. With a low share, a batch does not count
+  as clean even if it has no violations.
 """
 
 from __future__ import annotations
