@@ -1,7 +1,11 @@
-"""Lays out a trace as the rows of a space-time diagram, in which time runs down and each node is a column.
+"""Lays out a trace as the rows of the debugger's sequence diagram, in which time runs down and each node is a column.
 
-Related messages, such as one broadcast, share a row even if others arrived in between. Routine traffic is collapsed
-into rows called folds. A step is one numbered event of the run, and a turn is one node's handling of one input.
+Related messages, such as one broadcast, share a row even if others arrived in between. Consecutive rows of routine
+traffic are collapsed into one row, called a *fold*. A message is *routine* if its kind is unimportant or it arrives too
+late to matter, and it has no visible effect on its receiver. Routine messages of a *background* kind, such as gossip,
+appear only inside folds (see `explainer.Traffic`).
+
+A *step* is one numbered event of the run, and a *turn* is one node's handling of one input.
 
 Invariants:
 - Every received or lost message appears in exactly one row. A fold counts the messages in it.
@@ -254,7 +258,11 @@ class Diagram:
         return row
 
     def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, responses: object) -> _OpenRow | None:
-        """Join an existing row and return it, or return None if no row can take the message in causal order."""
+        """Add the turn's step to a row of related messages and return the row, or None if none fits in causal order.
+
+        Rows are looked up by key. `responses` is the key if `sent` is a response, and `broadcast` otherwise. The other
+        key is None.
+        """
         last_index = self._row_of.get(turn.node, -1)
         row = self._joinable_row(broadcast or responses, turn.at_us)
         if row is None:
@@ -388,7 +396,11 @@ class _Folds:
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _fold(self, *, quiet: bool) -> None:
-        """Fold the waiting rows, or emit them singly if there are few. With `quiet`, fold background traffic alone."""
+        """Collapse the waiting rows into a fold, or emit the routine ones singly if they have too few messages.
+
+        Background rows with no routine row among them keep waiting, unless `quiet` is set. `quiet` means that the trace
+        ends here, or that the next notable row is more than `ROW_SPAN_MAX_US` after the previous one.
+        """
         waiting = self._waiting
         routine = self._routine
         background = sum([self._kinds[kind] for kind in self._kinds if kind in self._background_kinds])

@@ -63,28 +63,28 @@ def effect_reasons(effects: claims.Effects | None) -> str:
 
 
 def loss_cause(cause: str, fault: int) -> str:
-    """Return `network partition (fault #1)`."""
+    """Format the cause of a loss and the id of its fault (0: none), such as `network partition (fault #1)`."""
     return f"{_LOSS_CAUSES[cause]} (fault #{fault})" if fault else _LOSS_CAUSES[cause]
 
 
 def violation_text(check: str, evidence: str) -> str:
-    """Return `'election safety' violated: …`. `check` is the stored name."""
+    """Format a violation, such as `'election safety' violated: …`. `check` is the invariant's stored name."""
     return f"'{display_check(check)}' violated: {evidence}"
 
 
 def operation_text(operation: claims.Operation) -> str:
-    """Return `put colour blue`, `get colour` or `open session`."""
+    """Format a client operation, such as `put colour blue`, `get colour` or `open session`."""
     name = _WORD_START.sub(" ", operation.name).strip().lower()
     return " ".join([part for part in (name, operation.key, operation.value) if part is not None])
 
 
 def counted(number: int, noun: str) -> str:
-    """Return `1 message` or `3 messages`."""
+    """Format a count with its noun, such as `1 message` or `3 messages`."""
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def joined(parts: Sequence[str]) -> str:
-    """Return `a, b and c`."""
+    """Join `parts` as an English list, such as `a, b and c`."""
     return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
 
 
@@ -93,7 +93,7 @@ def _route(message: MessageSummary) -> str:
 
 
 def reception_text(message: MessageSummary) -> str:
-    """Return `n1 receives Heartbeat m7 from n2 (term 1)`."""
+    """Describe the receipt of a message, such as `n1 receives Heartbeat m7 from n2 (term 1)`."""
     name = f"{message.kind} m{message.id}" if message.id else f"an untraced {message.kind}"
     details = message_details(message)
     return f"{message.receiver} receives {name} from {message.sender}{f' ({details})' if details else ''}"
@@ -181,7 +181,7 @@ def _message_pending(claim: claims.MessagePending) -> str:
 
 
 def losses_text(losses: claims.Losses, route: str) -> str:
-    """Return `3 messages from n1 to n2 lost: packet loss (fault #1)`."""
+    """Describe lost messages, such as `3 messages from n1 to n2 lost: packet loss (fault #1)`."""
     return f"{counted(len(losses.messages), 'message')} {route} lost: {loss_cause(losses.cause, losses.fault)}"
 
 

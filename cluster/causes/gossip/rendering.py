@@ -1,4 +1,7 @@
-"""Renders the gossip claims as English text. Importing this module registers its functions with `causes.rendering`."""
+"""Renders the gossip claims (the statements in a `why` answer) as English text.
+
+Importing this module registers its functions with `causes.rendering`. Text says "rumor"; identifiers say `rumour`.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +17,12 @@ _NODES_NAMED_MAX: Final = 8
 
 
 def duration_text(duration_us: Micros) -> str:
-    """Return `412 ms` or `3.05 s`."""
+    """Format a duration, such as `412 ms` or `3.05 s`."""
     return f"{duration_us // MS} ms" if duration_us < SECOND else f"{duration_us / SECOND:.2f} s"
 
 
 def nodes_text(nodes: Sequence[NodeId]) -> str:
-    """Return `n1, n2 and n3`. Of a long list, name only the first few."""
+    """Format a list of nodes, such as `n1, n2 and n3`. For a long list, name the first few and count the rest."""
     if len(nodes) <= _NODES_NAMED_MAX:
         return joined(nodes)
     named = nodes[: _NODES_NAMED_MAX - 2]
@@ -27,7 +30,7 @@ def nodes_text(nodes: Sequence[NodeId]) -> str:
 
 
 def source_text(sender: NodeId, message: int) -> str:
-    """Return `from n2 in m906`."""
+    """Format the sender and the message id, such as `from n2 in m906`. Omit an id of 0."""
     return f"from {sender} in m{message}" if message else f"from {sender}"
 
 
@@ -79,7 +82,7 @@ def _heartbeat_spread(claim: claims.HeartbeatSpread) -> str:
 
 
 def endpoint_text(claim: claims.EndpointView) -> str:
-    """Return `generation 1, heartbeat 12, version 2; rumour/0 = 'tea'`."""
+    """Format a node's gossip state, such as `generation 1, heartbeat 12, version 2; rumour/0 = 'tea'`."""
     keys = [f"{escape_controls(key)} = {value!r}" for key, value in claim.keys]
     keys += [f"{escape_controls(key)} deleted" for key in claim.tombstones]
     versions = f"generation {claim.generation}, heartbeat {claim.heartbeat}, version {claim.version}"

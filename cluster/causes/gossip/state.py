@@ -1,8 +1,12 @@
 """Reconstructs a node's gossip state at any step of a trace, for the debugger's `why` and `show` commands.
 
-A turn is one node's handling of one input, and its *reports* are the records that the protocols attached to it. A state
-report (an *update*) is either a complete snapshot or a set of changes. An *endpoint* is what one node knows about one
-node, possibly itself: the heartbeat and the keys.
+Terms:
+- *Turn*: one node's handling of one input.
+- *Report*: a record that a protocol attached to a turn.
+- *Update*: a report of gossip or failure detector state. It is either a complete snapshot or a set of changes.
+- *Endpoint*: one node's copy of the heartbeat and the keys of some node, possibly itself.
+
+The state at a step is the last snapshot with all later updates applied.
 """
 
 from __future__ import annotations
@@ -47,7 +51,7 @@ def reports_of(turn: Turn, kind: type[ReportT]) -> list[ReportT]:
 
 
 def back_to_start(turns: Iterable[Turn]) -> Iterator[Turn]:
-    """Yield a node's turns, given newest first, down to the one with which its process or its trace began."""
+    """Yield `turns` (one node's, newest first) up to and including the turn that started its process or its trace."""
     for turn in turns:
         yield turn
         if turn.input_kind in (START, RECORD):
@@ -60,7 +64,10 @@ def back_from(trace: RunTrace, turn: Turn) -> Iterator[Turn]:
 
 
 def updates_since_snapshot(trace: RunTrace, node: NodeId, step: int, kind: type[UpdateT]) -> list[tuple[Turn, UpdateT]]:
-    """Return the last complete update of `node` and all later ones up to `step`, or nothing if some may be missing."""
+    """Return the last snapshot of type `kind` from `node` and the later updates up to `step`, oldest first.
+
+    Return [] if there is no snapshot, or if a gap in the trace may hide an update.
+    """
     updates: list[tuple[Turn, UpdateT]] = []
     for turn in back_to_start(trace.turns_back_from(node, step)):
         for update in reports_of(turn, kind):

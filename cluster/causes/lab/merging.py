@@ -1,14 +1,16 @@
-"""Merges the trace reports of live nodes into one trace, with numbered steps and messages as in the simulator.
+"""Merges the reports of live nodes into one trace, so that the debugger can treat a lab like a simulated run.
 
-Each node reports its own turns (one per handled input), without step numbers or message ids. The merger orders them,
-matches each received message to its sending, and adds the supervisor's events, such as faults.
+Each node reports its own *turns* (one per handled input), without step numbers or message ids. The merger sorts the
+turns into numbered *steps*, matches each received message to its sending, and adds lab events such as faults.
+
+Reports are stamped with *machine time*, the host's clock. *Trace time* counts from the start of the trace, and does not
+advance while the lab is frozen. A *gap* is a period in which a node's reports were dropped or tracing was off.
 
 Invariants:
-- Steps are ordered by the machine's clock, which all nodes share, so a message is received after it is sent.
+- Steps are ordered by machine time, which all nodes share, so a message is received after it is sent.
 - A message is identified by its sender, receiver and content. Identical messages are matched in the order of sending:
   nothing else distinguishes them, and nothing depends on the choice.
 - Messages in flight to a process are lost when it exits, and so are messages sent to it while it is down.
-- Trace time does not advance while the lab is frozen.
 """
 
 from __future__ import annotations
@@ -64,7 +66,11 @@ _RECORDED: Final = (FaultBegan, FaultEnded, FreezeChanged, LightChanged, Process
 class TraceMerger:
     """Orders reports by time and converts them to trace records.
 
-    Call `add_reports` and `add_event` in any order. `settle` then passes the records to the `on_record` callback.
+    Queue input with `add_reports` and `add_event`, in any order. Then call `settle` to merge it up to a given time.
+
+    Args:
+        on_record: Receives each trace record, in order.
+        began_us: The machine time at which the trace starts.
     """
 
     def __init__(self, on_record: Callable[[Record], None], began_us: Micros) -> None:
@@ -115,7 +121,10 @@ class TraceMerger:
     # ---- output -------------------------------------------------------------------------------------------------
 
     def settle(self, until_us: Micros) -> None:
-        """Emit the records up to machine time `until_us`. No earlier report may arrive afterwards."""
+        """Convert the queued reports up to machine time `until_us` to records, and pass them to `on_record`.
+
+        The caller must not add an earlier report afterwards.
+        """
         while self._waiting and self._waiting[0][0] <= until_us:
             at_us, _, node, item = heapq.heappop(self._waiting)
             if isinstance(item, TurnReport):
@@ -147,6 +156,7 @@ class TraceMerger:
         return len(self.times) - 1, now
 
     def _next_number(self) -> int:
+        """Allocate an id. Messages and all other inputs share one sequence."""
         self._number += 1
         return self._number
 
@@ -160,14 +170,14 @@ class TraceMerger:
     # ---- turns --------------------------------------------------------------------------------------------------
 
     def _interrupt(self, node: NodeId, cause: GapCause) -> None:
-        """Start a gap in the trace of `node`, or of all nodes if it is empty."""
+        """Start a gap in the trace of `node`, or of all nodes if `node` is ""."""
         for affected in [node] if node else self._fields:
             self._add_record(TraceInterrupted(len(self.times), affected, cause))
         if cause is GapCause.DROPPED:
             self._stale.add(node)
 
     def _on_turn(self, node: NodeId, report: TurnReport) -> None:
-        """Add a node's turn. After a gap, the first report with fields also restores the node's state."""
+        """Add a node's turn. After a gap, the first report with `fields` (role, term, etc.) also restores its state."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.fields:
@@ -183,7 +193,7 @@ class TraceMerger:
         self._add_turn(node, TurnReport(report.at_us, report.now, RECORD, report.fields, (), (), ()))
 
     def _configuration_report(self, node: NodeId, report: TurnReport) -> tuple[MembershipChanged, ...]:
-        """Return a leader's configuration at the beginning of its trace, from the lab's events."""
+        """Return the Raft membership of a node that already leads when its trace begins, or () if it is unknown."""
         known = self._configurations.get(node)
         state = dict(zip(FIELDS, report.fields, strict=False))
         if known is None or state.get("role") != "leader" or state.get("term") != known.term:
@@ -302,6 +312,7 @@ class TraceMerger:
 
 
 def _stops_tracing(event: CommandDone) -> bool:
+    """Check whether `event` reports a successful `messages off` command."""
     if not event.ok:
         return False
     try:

@@ -1,4 +1,7 @@
-"""A run built from the trace reports of live nodes, with the same debugger interface as a simulated run.
+"""`RecordedRun`: gives the debugger a live or recorded lab through the same interface as a simulated run.
+
+The run's *trace* is its ordered list of events, numbered as *steps*. The `merging` module builds the trace from the
+nodes' reports. A lab has no alternative continuations, so the run is always the original branch, "a".
 
 Invariants:
 - Only recorded steps exist: a query never advances the cluster.
@@ -40,6 +43,11 @@ class RecordedRun:
 
     Queue the nodes' trace reports with `add_reports` and the lab's events with `add_event`. `settle` then orders them
     by time and appends them to `trace`.
+
+    Args:
+        opened: The lab's opening event, which gives the start time, the nodes and the injected bugs.
+        over: Whether the lab has ended. The trace of an ended lab is never trimmed.
+        steps_max: The number of steps above which the older half of the trace is discarded.
     """
 
     name = "a"

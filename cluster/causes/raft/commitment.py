@@ -1,9 +1,11 @@
-"""Explains why a log entry is or is not committed at a node: which voters synced it, and which messages failed.
+"""Answers the debugger's `why commit INDEX`: why a Raft log entry is or is not committed at a node.
 
-The answer is a list of claims (checkable statements). The first one says whether the entry is committed. Entries that
-were removed from the same index earlier are explained after it.
+The answer is a list of *claims* (checkable statements). It says whether the entry is committed, which voters have
+*synced* it (written it durably to disk), and which messages failed. Entries that were removed from the same index
+earlier are explained last.
 
-A turn is one node's handling of one input, and a gap is a period that is missing from a node's trace.
+A *turn* is one node's handling of one input, and a *gap* is a period that is missing from a node's trace. `step` and
+`until` are step numbers: positions in the trace.
 """
 
 from __future__ import annotations

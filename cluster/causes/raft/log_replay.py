@@ -1,6 +1,9 @@
 """Reconstructs each node's Raft log from a trace, so that the debugger can look up an entry's term at any step.
 
-Only terms are tracked, not contents, and term 0 means unknown. A turn is one node's handling of one input.
+Only the terms of the entries are tracked, not their contents. Term 0 means unknown.
+
+A *turn* is one node's handling of one input, and a *step* is one numbered event of the trace. In this module, a *run*
+is a range of consecutive entries with the same term: `((1, 1), (5, 2))` means term 1 from index 1, and term 2 from 5.
 """
 
 from __future__ import annotations
@@ -28,8 +31,9 @@ class LogState(msgspec.Struct, frozen=True, gc=False):
     """A node's log after `turn`, including compacted entries.
 
     Attributes:
-        runs: The (first index, term) of each run of consecutive entries with the same term, oldest first.
-        source: Where the newest entries came from.
+        runs: The (first index, term) of each run, oldest first.
+        durable_index: The highest index that the node knows to be on disk.
+        source: Where the entries that `turn` added came from; None if it added none or their origin is unknown.
     """
 
     step: int
@@ -62,7 +66,7 @@ class LogReplay:
         self._fields: dict[NodeId, dict[str, int]] = {}
 
     def add(self, turn: Turn) -> None:
-        """Apply a turn."""
+        """Record the new state of the node's log if `turn` changed it, and note any membership change."""
         if turn.reports and any(isinstance(report, MembershipChanged) for report in turn.reports):
             self.reconfigurations.append(turn)
         if turn.node not in self._fields:
@@ -97,7 +101,10 @@ def _installed(turn: Turn) -> SnapshotInstalled | None:
 def _runs_after(
     turn: Turn, fields: dict[str, int], logs: dict[NodeId, list[LogState]]
 ) -> tuple[_Runs, EntrySource | None]:
-    """Work out the terms in a node's log after a turn that changed it."""
+    """Compute the runs of a node's log after `turn`, and the source of its new entries.
+
+    `fields` has the node's term and log indexes after the turn. `logs` has the earlier log states of every node.
+    """
     last_index = fields["last_index"]
     last_term = fields["last_term"]
     node_states = logs.get(turn.node, [])
@@ -122,7 +129,11 @@ def _runs_after(
 
 
 def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _Runs:
-    """Return the terms of a log that ends with this entry, from the newest state that held it (log matching, §5.3)."""
+    """Return the runs of a log that ends with the entry (`index`, `term`).
+
+    Logs that share an entry are identical up to it (Raft §5.3), so copy the runs from the newest of `states` that has
+    the entry. If none has it, the earlier terms are unknown.
+    """
     if not index:
         return ()
     source = next((state for state in reversed(states) if state.term_at(index) == term), None)
@@ -132,8 +143,10 @@ def _runs_ending_with(states: Sequence[LogState], index: int, term: int) -> _Run
 
 
 def _prefix(runs: _Runs, last_index: int) -> _Runs:
+    """Return the runs of the entries up to `last_index`."""
     return runs[: bisect_right(runs, last_index, key=itemgetter(0))]
 
 
 def _extended(runs: _Runs, index: int, term: int) -> _Runs:
+    """Return the runs after appending an entry with `term` at `index`."""
     return runs if runs and runs[-1][1] == term else (*runs, (index, term))

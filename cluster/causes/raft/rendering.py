@@ -47,7 +47,7 @@ _REJECTIONS: Final = {
 
 
 def entry_range(first: int, last: int) -> str:
-    """Return `entry 3` or `entries 3 to 5`."""
+    """Format a range of log indexes, such as `entry 3` or `entries 3 to 5`."""
     return f"entry {first}" if first == last else f"entries {first} to {last}"
 
 

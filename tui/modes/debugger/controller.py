@@ -1,12 +1,18 @@
-"""Key handling for the debugger: navigation, causes and effects, and branches.
+"""Handles the debugger screen's keys: moves the selection, jumps to causes and effects, and runs commands.
 
-The screen shows a sequence diagram of a run. A step is one numbered event, a fold is a row of collapsed routine
-messages, and a branch is an alternative continuation of a simulated run.
+The screen shows a run (a simulation, a recording or a live cluster) in three panes:
+- The sequence diagram. A *step* is one numbered event, and a *fold* is a row of collapsed routine messages.
+- MESSAGE, with the details of the selected row.
+- WHY, with the causes of the selected row. A command's output replaces the causes until it is cleared. In the code,
+  this pane is "reasons", one of its entries is a `reason`, and a command's output is an `answer`.
+
+A *branch* is an alternative continuation of a simulated run; action names call it a "future". A *notice* is a message
+below the diagram. The screen's name is "time".
 
 Invariants:
 - Every change to a run is submitted as a `faultline debug --do` command. Navigation needs no command.
-- A key that has no effect shows the reason below the diagram until the next key, so notices never pile up or
-  cover the diagram.
+- A key that has no effect explains why in a notice. The next key clears it, so notices never pile up or cover the
+  diagram.
 """
 
 from __future__ import annotations
@@ -45,7 +51,7 @@ COMMAND_TASK = "run a debugger command"  # name of the background task
 
 
 class CommandDestination(Protocol):
-    """The position to select after a command."""
+    """The position to select after a command: a step and a message ID (0 for none), or the last row if `newest`."""
 
     @property
     def step(self) -> int: ...
@@ -56,7 +62,7 @@ class CommandDestination(Protocol):
 
 
 class DebuggedRun(Protocol):
-    """The run that the controller drives. `run.DebugRun` documents the methods."""
+    """The run that the controller drives. `play` advances it, and `ask` executes a command (see `run.DebugRun`)."""
 
     view: DebugView
     changed: Callable[[DebugView], None]  # called after every change of `view`
@@ -89,8 +95,8 @@ class DebuggerController(Controller):
         )
         self.prompts = {"debug:": self._line.handle_key, "find:": self._search.answer}
         self._handlers: dict[str, Callable[[], None]] = {
-            "time-back": partial(self._go_by_message, -1),
-            "time-on": partial(self._go_by_message, 1),
+            "time-back": partial(self._go_by_message, -1),  # previous message
+            "time-on": partial(self._go_by_message, 1),  # next message
             "time-begin": lambda: self._select(row=0, message=0),
             "time-end": lambda: self._select(row=len(self._rows) - 1, message=0, step=self._view.branch.steps),
             "open-row": self._open,
@@ -98,14 +104,14 @@ class DebuggerController(Controller):
             "to-effect": self._to_effect,
             "why-this": self._ask_why,
             "next-hit": partial(self._search.jump_to_match, 1),
-            "last-hit": partial(self._search.jump_to_match, -1),
+            "last-hit": partial(self._search.jump_to_match, -1),  # previous match
             "search-run": self._search.open,
             "columns-by-side": self._order_by_side,
             "columns-of-voters": self._show_voters,
             "drop-message": self._drop,
             "compare-futures": self._compare,
             "leave-future": self._undo,
-            "go-on": self._toggle_freeze,
+            "go-on": self._toggle_freeze,  # resume or freeze a live cluster
             "debug-command": self._line.open,
             "time": self._open_tab,
             "why-suspected": self._explain_charted_pair,
@@ -163,7 +169,7 @@ class DebuggerController(Controller):
         return self._timeline
 
     def _explain_charted_pair(self) -> None:
-        """Open the timeline, and ask about the observer and the peer that the φ chart shows."""
+        """Open the timeline and run `why PEER suspected by OBSERVER` for the two nodes on the φ chart."""
         from tui.modes.lab.panes.detector.pair import selected_pair
 
         pair = selected_pair(self._store.view, self._store.ui)
@@ -173,7 +179,7 @@ class DebuggerController(Controller):
             self._timeline_tab().open_and_ask(f"why {pair.peer} suspected by {pair.observer}")
 
     def ask_at(self, step: int | None, line: str) -> None:
-        """Select a step (None: the newest), run a command there and focus its output."""
+        """Select `step` (None: the newest), run the command `line` there and focus its output."""
         if step is None:
             self._handlers["time-end"]()
         else:
@@ -181,12 +187,13 @@ class DebuggerController(Controller):
         self.ask(line, read=True)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        """Clear the filter on entering or leaving the timeline: only there is the filter a search pattern."""
+        """Clear the filter on entering or leaving the timeline, the only screen that reads it as a search pattern."""
         if ui.filter and ui.screen != before.screen and "time" in (before.screen, ui.screen):
             return replace(ui, filter="")
         return ui
 
     def resync(self) -> None:
+        """Restart the timeline tab's trace, because reports were missed while the dashboard was suspended."""
         if self._timeline is not None:
             self._timeline.restart_trace()
 
@@ -232,7 +239,7 @@ class DebuggerController(Controller):
         return selection.visible_rows(self._view, self._store.ui)
 
     def _select(self, **fields: object) -> None:
-        """Change the selection, and reset the search position and the notice."""
+        """Set `fields` of the `DebuggerState`. Reset the search position, the notice and, unless given, `step`."""
         self._search.cancel_queued_jumps()
         self._store.dispatch(
             r.StateChanged(
@@ -242,11 +249,14 @@ class DebuggerController(Controller):
 
     @property
     def _kept_reason(self) -> int:
-        """The line to select in the WHY pane after a move: unchanged for a command's output, else the first."""
+        """The index of the WHY entry to select after a move: unchanged while command output is shown, else 0."""
         return self._state.reason if self._view.command else 0
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
-        """Select a step that has already run. For a search result, `hit` is its position among `hits` matches."""
+        """Select a step that has already run, and in it the message with the ID `message`, unless that is 0.
+
+        For a search result, `hit` is its position among `hits` matches.
+        """
         state = selection.select_step(self._view.branch, self._state, step, message)
         self._store.dispatch(r.StateChanged(replace(state, reason=self._kept_reason, hit=hit, hits=hits)))
 
@@ -304,7 +314,7 @@ class DebuggerController(Controller):
         return next((fold.step for fold in folds if any(inner is row for inner in fold.inside)), None)
 
     def _go_by_message(self, by: int) -> None:
-        """Select the next or previous message, moving to the adjacent row at the end of this one."""
+        """Select the next (`by` = 1) or previous (-1) message. At the end of a row, move to the adjacent row."""
         view = self._view
         ui = self._store.ui
         row = selection.row(view, ui)
@@ -320,7 +330,7 @@ class DebuggerController(Controller):
             self._select(row=index, message=(other[0] if by > 0 else other[-1]) if other else 0)
 
     def _open(self) -> None:
-        """Handle enter: jump to the selected cause, expand a collapsed row, or zoom the MESSAGE pane."""
+        """Handle enter: jump to the selected WHY entry, expand the selected fold, or zoom the MESSAGE pane."""
         view = self._view
         ui = self._store.ui
         row = selection.row(view, ui)
@@ -337,12 +347,14 @@ class DebuggerController(Controller):
             self._store.dispatch(r.FlagToggled("zoom"))
 
     def _order_by_side(self) -> None:
+        """Toggle grouping the node columns by side of a network partition."""
         if shown_nodes.partitions(self._view.branch):
             self._store.dispatch(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
         else:
             self.show_notice("cannot sort by partition side: this run has no partition")
 
     def _show_voters(self) -> None:
+        """Toggle between columns for all nodes and columns for Raft voters only."""
         view = self._view
         ui = self._store.ui
         if len(shown_nodes.voters(view.branch)) < len(view.branch.nodes):
@@ -353,7 +365,10 @@ class DebuggerController(Controller):
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def _to_cause(self) -> None:
-        """Select the direct cause of the selected row, or explain why there is none."""
+        """Select the direct cause of the selected row, or explain why there is none.
+
+        A fold has no single cause, so select the message inside it that caused a later row.
+        """
         row = selection.row(self._view, self._store.ui)
         if row is not None and row.kind == FOLD:
             cause = related.effect_beyond_fold(self._view, self._store.ui)
@@ -384,7 +399,12 @@ class DebuggerController(Controller):
             self.show_notice("no effect found: this event caused no further messages")
 
     def _ask_why(self) -> None:
-        """Focus the WHY pane. If it is already focused, replace a command's output with the selected row's causes."""
+        """Handle the "why" key: fill the WHY pane and focus it. The first case that applies determines its content:
+
+        - Command output is shown, but the pane is not focused: keep the output.
+        - A violation row, or the last step of a run with a violation, is selected: run `why violation`.
+        - Otherwise, show the selected row's causes. If it has none, show a notice and leave the focus unchanged.
+        """
         branch = self._view.branch
         row = selection.row(self._view, self._store.ui)
         if self._view.command and self._dashboard.focused_pane() != "reasons":
@@ -404,7 +424,7 @@ class DebuggerController(Controller):
     # ---- commands and branches ----------------------------------------------------------------------------------
 
     def ask(self, line: str, *, read: bool = False) -> None:
-        """Run a command in the background. With `read`, focus its output.
+        """Run the debugger command `line` at the selected step, in the background. With `read`, focus its output.
 
         `drop` and `delay` default to the selected message.
         """
@@ -474,6 +494,7 @@ class DebuggerController(Controller):
             self._run.clear_output()
 
     def _undo(self) -> None:
+        """Return to the parent branch or, in a live cluster, end the newest fault."""
         if self._view.branch.parent or self._view.is_live:
             self.ask("undo")
         else:

@@ -1,8 +1,12 @@
-"""Supplies the data for the dashboard's timeline tab: the message trace of the running lab, or of a recording.
+"""Supplies the data for the dashboard's timeline tab, which draws the nodes' messages as a sequence diagram.
 
-The nodes send trace reports, which are merged here into numbered steps and drawn as a diagram. Unlike
-`faultline debug --live`, the tab never freezes the lab. It passes lab commands, such as faults, to the dashboard,
-which validates them as usual.
+`LabTimeline` follows the running lab, and `load_recorded_timeline` reads a recording. Data passes through three stages:
+1. While tracing is on, each node sends *reports* of the inputs that it handles and the messages that it sends.
+2. A `RecordedRun` (the *run*) merges the reports into one *trace*: a time-ordered list of events, numbered as steps.
+3. The trace is laid out as diagram rows, which the tab shows as the *timeline*.
+
+Unlike `faultline debug --live`, the tab never freezes the lab. It passes lab commands, such as faults, to the
+dashboard, which validates them as usual.
 """
 
 from __future__ import annotations
@@ -31,11 +35,11 @@ from cluster.telemetry.turns import RECORD, START
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.run import DebugRun, Destination, build_branch
 
-REDRAW_S = 0.5
-FIRST_DRAW_S = 0.05
+REDRAW_S = 0.5  # the minimum interval between periodic redraws
+FIRST_DRAW_S = 0.05  # the interval instead, while a visible timeline has no rows yet
 # A hidden timeline is redrawn once it lags by this many steps, so that opening it never has a long backlog to draw.
 HIDDEN_LAG_STEPS = 3_000
-# Redrawing takes at most one part in this many of the dashboard's time.
+# Redrawing a visible timeline takes at most 1/8 of the dashboard's time.
 _TIME_SHARE: Final = 8
 # On a busy machine, one node's reports can arrive this much later than another's.
 _LATE_US: Final[Micros] = 200 * MS
@@ -51,6 +55,8 @@ def _reject_export(name: str, data: bytes) -> None:
 
 
 class _TraceReader(ReadOnlyDebugger[RecordedRun]):
+    """The read-only debugger, with error messages that say where an unsupported command is available."""
+
     def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
         if isinstance(command, debug_commands.Break | debug_commands.Drop):
             return "to set breakpoints or drop messages, use 'faultline debug --live'; to freeze this lab, press f"
@@ -58,7 +64,9 @@ class _TraceReader(ReadOnlyDebugger[RecordedRun]):
 
 
 class LabTimeline(DebugRun):
-    """A trace of the running lab, from its first message report.
+    """Builds the running lab's trace from the nodes' reports, redraws its diagram, and answers queries about it.
+
+    Pass it data with `add_reports` and `add_events`, and run `play` as a background task.
 
     Args:
         lab: Returns the current cluster view.
@@ -80,11 +88,15 @@ class LabTimeline(DebugRun):
         self.view = replace(self.view, is_live=True)
 
     def restart(self) -> None:
-        """Start a new trace with the next report, because the dashboard missed reports while it was suspended."""
+        """Start a new trace with the next report. The old trace is kept until then.
+
+        Call this after the dashboard was suspended, because it missed reports.
+        """
         self._last_report_us = None
 
     @property
     def has_messages(self) -> bool:
+        """Whether a report has arrived since this object was created, or since the last `restart`."""
         return self._last_report_us is not None
 
     @property
@@ -94,11 +106,11 @@ class LabTimeline(DebugRun):
 
     @property
     def is_receiving(self) -> bool:
-        """Return whether nodes have reported messages recently."""
+        """Whether a report has arrived within the last `_SILENT_US`, which shows that tracing is on."""
         return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _SILENT_US
 
     def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
-        """Add a batch of trace reports from one node. The first batch starts the trace."""
+        """Queue a batch of one node's reports. The first batch starts the trace. Ignore `BreakpointReached`."""
         if not isinstance(reports, TraceBatch):
             return
         missed = reports.missed
@@ -115,11 +127,12 @@ class LabTimeline(DebugRun):
         self._last_report_us = self._lab().latest_event_us
 
     def add_events(self, events: Iterable[Event]) -> None:
+        """Queue lab events, such as faults, for the trace. Ignore them while `has_messages` is false."""
         for event in events if self.has_messages else ():
             self._reader.run.add_event(event)
 
     async def play(self) -> None:
-        """Merge the reports until cancelled, and redraw while the timeline is shown."""
+        """Call `refresh` periodically until canceled."""
         while True:
             began_s = time.monotonic()
             await self.refresh()
@@ -130,7 +143,10 @@ class LabTimeline(DebugRun):
             )
 
     async def refresh(self) -> None:
-        """Merge the reports received so far, and redraw if the timeline is shown or lags far behind."""
+        """Merge the queued reports into the trace, and redraw if the timeline is shown or lags far behind.
+
+        While the lab runs, the newest `_LATE_US` of reports stay queued, because earlier ones may still arrive.
+        """
         async with self._debugger_lock:
             view = self._lab()
             while self.has_messages and self._merged_us < view.latest_event_us - _LATE_US:
@@ -149,6 +165,7 @@ class LabTimeline(DebugRun):
                 self._update_view(source=state)
 
     def _describe_state(self) -> str:
+        """Return the lab's status for the title bar."""
         view = self._lab()
         if view.closed:
             return "lab stopped"
@@ -164,7 +181,10 @@ class LabTimeline(DebugRun):
         return {"branches": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
 
     async def ask(self, line: str, step: int) -> Destination | None:
-        """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
+        """Execute the command `line`: answer a query about the trace at `step`, or submit a lab command or `undo`.
+
+        Return the position to select, if any. Raise `UsageError` for an invalid or unsupported command.
+        """
         if isinstance(debug_commands.parse_command(line, PROTOCOLS), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)
             return None
@@ -191,7 +211,7 @@ def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
 
 
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
-    """Hide the process states that `_run_from` made up for running nodes, which would read as restarts."""
+    """Hide the start events that `_run_from` added for nodes that were already up. They look like restarts."""
     initial = list(takewhile(lambda row: row.events and not row.at_us, rows))
     cleaned = (
         replace(row, events=tuple(event for event in row.events if not is_first_start(event))) for row in initial

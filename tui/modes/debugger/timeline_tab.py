@@ -1,7 +1,11 @@
-"""The timeline tab (key 4), which shows the messages of the running lab or of a replay.
+"""Opens the dashboard's timeline tab (key 4): the debugger screen, showing the messages of the running lab or a replay.
 
-Message tracing starts with the first use, or with the lab after `--messages`. It stays on while other tabs are shown,
-so that faults injected there appear in the timeline.
+The tab needs message tracing, in which the nodes report every message. Tracing starts when the tab is first opened, or
+at startup with `--messages`. It stays on while other tabs are shown, so that faults injected there appear in the
+timeline. The `lab_timeline` module builds the trace (the ordered record of the messages) from the reports.
+
+A *question* is a debugger command such as `why n3 suspected`, and an *answer* is its output. A *step* is one numbered
+event of the trace.
 """
 
 from __future__ import annotations
@@ -65,7 +69,7 @@ class Debugger(Protocol):
 
 
 class TimelineTab:
-    """Connects a session's messages to the debugger screen."""
+    """Starts tracing or loads a recording on first use, and keeps the selection on the newest row of a running lab."""
 
     def __init__(self, context: Context, debugger: Debugger) -> None:
         self._dashboard = context.dashboard
@@ -111,7 +115,10 @@ class TimelineTab:
         self._dashboard.run_in_background(self._ask_when_shown(question, self._store.view), "timeline")
 
     async def _ask_when_shown(self, question: str, view: ClusterView) -> None:
-        """Ask once the timeline has steps. `view` is the moment of the question: a replay plays on while it loads."""
+        """Run `question` once the timeline is shown and has every detector's state, or after `FIRST_STEPS_WAIT_S`.
+
+        `view` is the cluster view from when the user asked, because a replay keeps playing while its timeline loads.
+        """
         await self._not_opening.wait()
         for _ in range(round(FIRST_STEPS_WAIT_S / FIRST_DRAW_S)):
             if self._store.ui.screen != "time":
@@ -156,7 +163,7 @@ class TimelineTab:
         self._store.dispatch(r.ScreenChosen("time", self._dashboard.pane_count()))
 
     def _show_when_ready(self, prepare: Callable[[], Coroutine[Any, Any, bool]]) -> None:
-        """Show the timeline if `prepare` succeeds, unless the user has moved on in the meantime."""
+        """Show the timeline if `prepare` returns True, unless the user has switched screens or opened a prompt."""
         screen = self._store.ui.screen
         self._not_opening.clear()
 
@@ -189,6 +196,7 @@ class TimelineTab:
     # ---- a running lab ----------------------------------------------------------------------------------------------
 
     def _open_lab(self, session: TracedSession) -> None:
+        """Turn tracing on if necessary and permitted, then show the timeline or report why there is none."""
         view = self._store.view
         trace = self._trace or self._start_trace(session)
         if not (trace.is_receiving or view.closed or self._store.ui.observer):
@@ -207,6 +215,7 @@ class TimelineTab:
         self._dashboard.run_in_background(trace.refresh(), "timeline")
 
     async def _wait_for_messages(self, trace: LabTimeline) -> bool:
+        """Wait up to `OBSERVER_WAIT_S` for a first report, and return whether one arrived."""
         for _ in range(round(OBSERVER_WAIT_S / FIRST_DRAW_S)):
             if trace.has_messages:
                 return True
@@ -237,7 +246,11 @@ class TimelineTab:
         return trace
 
     def _selection_after(self, new: DebugView) -> DebuggerState:
-        """Return the selection after a redraw: the newest row if that was selected, else the same step as before."""
+        """Return the selection for the redrawn view `new`.
+
+        If the newest row was selected, select the new newest row. Otherwise keep the selected step. A zoomed pane, a
+        command or a selected search match also keeps the selected step.
+        """
         old = self._store.get(DebugView)
         ui = self._store.ui
         state = selection.debugger_state(ui)

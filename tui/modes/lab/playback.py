@@ -1,7 +1,8 @@
 """The dashboard's controls for replaying a recorded lab: play, pause, step, seek, speed and search.
 
-The `Playback` owns the position in the recording, and the dashboard's store only receives updates from it. A chapter is
-a section of the recording that covers one cause, such as a fault, and its consequences.
+`PlaybackKeys` translates keys into calls to a `Playback`, which owns the position in the recording. The dashboard's
+store only receives updates from the `Playback`. A *chapter* is a section of the recording that covers one cause, such
+as a fault, and its consequences.
 """
 
 from __future__ import annotations
@@ -31,7 +32,12 @@ class Search(Protocol):
 
 
 class Playback(Protocol):
-    """The controls that a replay session offers in addition to those of a live `Session`."""
+    """The controls that a replay session offers in addition to those of a live `Session`.
+
+    `position_us` counts from the start of the recording. `step` moves by events, `step_line` by the log lines that
+    `matches` accepts, and `step_chapter` by chapters. A negative count moves back. These three methods and `seek`
+    return the cluster view at the new position.
+    """
 
     @property
     def playing(self) -> bool: ...
@@ -73,7 +79,7 @@ class PlaybackKeys:
         return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
 
     def do(self, name: str) -> None:
-        """Run an action of the "recording" group."""
+        """Run the replay action `name`, from the "recording" group of `keys.ACTIONS`. "-on" in a name means forward."""
         playback = self._playback
         event_text = ""
         match name:
@@ -126,6 +132,7 @@ class PlaybackKeys:
         return self._continue_search() or was_playing
 
     def _continue_search(self) -> bool:
+        """Search for one more time slice, starting over if the filter has changed. Return whether to repaint."""
         ui = self._store.ui
         changed = ui.filter != self._filter_searched
         if changed:

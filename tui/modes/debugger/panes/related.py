@@ -1,7 +1,9 @@
 """Finds the causes and effects of the selected row in the debugger's diagram, from the causal links in the trace.
 
-A `Reason` is one entry in a causal chain. A fold is a row of collapsed routine messages. A `Turn` is one node's
-handling of one input.
+The WHY pane lists the causes, the diagram marks the rows of both, and the cause and effect keys jump to those rows.
+
+A *causal chain* is an event followed by the earlier events that led to it. A `Reason` is one entry in a chain. A *fold*
+is a row of collapsed routine messages. A `Turn` is one node's handling of one input.
 """
 
 from __future__ import annotations
@@ -38,6 +40,7 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 @lru_cache(maxsize=8)
 def _causes_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
+    """Return the chain of the turn of `node` at `step` or, if there is no such turn, the chain of `message`."""
     turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
     return render_reasons(why_turn(trace, turn) if turn is not None else why_message(trace, message))
 
@@ -52,9 +55,10 @@ def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reaso
 
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
-    """Find a message inside the selected fold that caused a later row. Return its entry in that row's chain, or None.
+    """Return the message inside the selected fold that caused a later row, as an entry of that row's causal chain.
 
-    Only the first later row with a cause in the fold is considered, and its latest such cause is returned.
+    Use the first of the next `_ROWS_MAX` rows that has a cause in the fold, and its latest such cause. Return None if
+    there is no such row.
     """
     fold = selection.row(view, ui)
     fold_index = selection.selected_index(view, ui)
@@ -146,7 +150,7 @@ def _effects_of_fault(branch: Branch, opened: selection.Opened, index: int) -> f
 
 
 def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
-    """Yield the numbers of the messages that a step sent, immediately or once its disk write completed."""
+    """Yield the IDs of the messages that `turn` sent, immediately or once its disk write completed."""
     yield from [sent.number for sent in turn.sent]
     if turn.writes:
         later = islice(

@@ -1,12 +1,18 @@
-"""Grouping of similar log lines, so that repeated events do not push important ones off the screen.
+"""Groups similar log lines for the lab's event lists, so that repeats do not push important events off the screen.
+
+Lines are *similar* if they differ only in the reporting node and in *measurements* (durations, φ values and PIDs). A
+group shows each measurement as a range, such as `310–450 ms`. In a large cluster, similar lines may also differ in
+their *subject*, the node that they are about.
+
+A group stops accepting lines:
+- At a landmark: an operator action, a new leader or a check result.
+- After more than `GROUP_GAP_MAX_US` without a similar line.
+- When one of its nodes starts a group of the opposite kind, such as CLEAR after SUSPECT.
 
 Invariants:
-- Similar lines differ only in the reporting node and in measurements, which are shown as a range. In a large cluster,
-  they may also differ in the node that they are about.
-- A group ends at a landmark (an operator action, a new leader, a check result), after a gap longer than
-  `GROUP_GAP_MAX_US`, or when one of its nodes reports the opposite event, such as CLEAR after SUSPECT.
-- A group takes the position of its first line. No line is lost: the `times` add up to the number of input lines.
-- Groups are ordered by event time, except that an event reported `REORDER_MAX_US` or more late stays in arrival order.
+- No line is lost: the groups' line counts (`LineGroup.times`) add up to the number of input lines.
+- Groups are ordered by the time of their first line. A line that is reported `REORDER_MAX_US` or more late stays in
+  arrival order.
 """
 
 from __future__ import annotations
@@ -38,9 +44,16 @@ _MEASURE_MARK = "\0"
 
 
 class LineGroup(NamedTuple):
-    """A group of `times` similar lines. `nodes` lists the reporting nodes in order of first appearance.
+    """A group of similar lines, which is shown as one entry.
 
-    `first_us` and `last_us` are the times of the first and last line. `fault` is the ID of the related fault, if any.
+    Attributes:
+        first_us: The time of the first line.
+        last_us: The time of the last line.
+        nodes: The reporting nodes, in order of first appearance.
+        kind: The lines' `LogLine.kind`, such as "SUSPECT".
+        text: The first line's text, with ranges in place of the measurements that vary.
+        fault: The ID of the related fault, or 0.
+        times: The number of lines.
     """
 
     first_us: Micros
@@ -67,7 +80,7 @@ class LineGroup(NamedTuple):
 
 
 class _GroupBuilder:
-    """A group under construction."""
+    """A group that can still accept lines. It tracks the minimum and maximum of each measurement."""
 
     def __init__(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
         self.first = self.last = line
@@ -142,6 +155,7 @@ def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
 
 
 def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder], line: LogLine) -> None:
+    """Close the groups that contain the node of `line` and have the opposite kind (see `_OPPOSITE_KINDS`)."""
     opposite_kinds = _OPPOSITE_KINDS.get(line.kind, frozenset())
     for key in [key for key, entry in open_groups.items() if key[0] in opposite_kinds and line.node in entry.nodes]:
         del open_groups[key]

@@ -97,7 +97,7 @@ def _metric_forms(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
 
 
 def check_summary(view: ClusterView, ui: UiState) -> list[Span]:
-    """Summarize the checks by their worst status: violated, unknown or passing."""
+    """Return the summary of the invariant checks, which shows their worst status: violated, unknown or passing."""
     states = [check.state for check in view.checks.values()]
     violated = states.count("violated")
     unknown = states.count("unknown")

@@ -1,9 +1,14 @@
-"""Reconstructs the silences between a peer's heartbeats, and when each failure detector convicts the peer.
+"""Computes the φ chart's data: the silences between a peer's heartbeats, and when each detector convicts the peer.
 
-This is the data for the φ chart. An observer is the node that monitors the peer. To convict a peer is to mark it down.
+Terms:
+- The *observer* is the node that monitors the *peer*.
+- A *silence* is the time from one heartbeat's arrival to the next. φ is a suspicion level that grows during a silence.
+- To *convict* the peer is to mark it down. The chart compares several failure detectors, but the observer uses only
+  one. A *verdict* is a decision that the observer actually made.
+- An *outage* is a period in which a node was paused, down or unreachable.
 
-The observer reports a few times per second. Each report has the heartbeat arrivals and the statistics that φ is
-computed from, so φ and the conviction times can be computed for every moment in between. All times are lab times.
+The observer sends a report (a `PeerSample`) a few times per second. Each has the heartbeat arrivals and the statistics
+behind φ, so φ and the conviction times can be computed for every moment in between. All times are lab times.
 
 Invariants:
 - Nothing is extrapolated. There is no data after the last report, or while the observer was paused or down.
@@ -45,7 +50,7 @@ class Segment(NamedTuple):
 
 
 class Conviction(NamedTuple):
-    """The moment at which a detector convicts the peer, and the length of the silence by then."""
+    """A detector convicts the peer at `at_us`, after a silence of `silence_us`."""
 
     at_us: Micros
     silence_us: Micros
@@ -101,7 +106,8 @@ def _drop_unconfirmed_convictions(view: ClusterView, pair: NodePair, silences: l
     """Remove the computed convictions of each silence in which the observer did not actually convict the peer.
 
     An observer that is starved of CPU time does not count its own pauses as silence, so it may not convict. If a
-    heartbeat arrives before the next report, that report does not show the pause, and the computed conviction is wrong.
+    heartbeat arrives before the next report, that report does not show the pause. `_find_convictions` then computes a
+    conviction that never happened.
     """
     is_complete = len(view.verdicts) < VERDICTS_MAX
     known_since_us = 0 if is_complete else lab_us(view, view.verdicts[0].at_us)
@@ -130,7 +136,7 @@ def _in_lab_time(view: ClusterView, periods: Sequence[Outage]) -> list[Outage]:
 
 
 def _split(samples: Sequence[PeerSample], observer_outages: Sequence[Outage]) -> Iterator[tuple[Segment, ...]]:
-    """Yield the segments of each silence."""
+    """Split the reported period at each heartbeat arrival and observer restart. Yield the segments of each silence."""
     segments: list[Segment] = []
     previous: PeerSample | None = None
     for sample in samples:
@@ -168,7 +174,7 @@ def _is_continuous(previous: PeerSample, sample: PeerSample, observer_outages: S
 
 
 def _find_convictions(segments: Sequence[Segment]) -> dict[str, Conviction]:
-    """Return the first moment at which each detector's limit is reached. Only a heartbeat clears a conviction."""
+    """Map each detector that convicts the peer during one silence to the first moment at which it does so."""
     convictions: dict[str, Conviction] = {}
     for index, segment in enumerate(segments):
         sample = segment.sample
