@@ -3,17 +3,22 @@
 Runs as the process `edge` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary
 visitors.
 
+The clients are visitors, who send few requests, partners, who have a higher quota, and abusers (see `callers.py`). A
+Count-Min sketch is a table in which each client maps to one counter per row, and the lowest of those counters is the
+client's estimated count. Clients share counters, so an estimate can be too high.
+
 Broken variant: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed variant: the
-sketch is 2048x4, partners have exact counters, and an alarm fires when the error bound gets too high.
+sketch is 2048x4, partners have exact counters, and an alarm fires when the error bound (the amount by which an estimate
+may be too high) exceeds `ALARM_THRESHOLD`.
 
 Process args:
-    service: The upstream process.
+    service: The process to which admitted requests are forwarded.
     period_ms: The length of a rate-limit window.
     look_ms: The interval between trace events that describe the sketch.
-    visitor: The IP address whose counters are highlighted in the view.
+    visitor: The IP address whose counters are highlighted in the dashboard's heat map of the sketch.
 
 Settings:
-    sketch: The sketch's width and depth, as in "256x2".
+    sketch: The sketch's width (counters per row) and depth (rows), as in "256x2".
     update: "conservative" increments only the lowest of a client's counters.
     allowlist: "exact" gives partners exact counters.
     overflow_monitor: "on" enables the alarm.

@@ -3,6 +3,10 @@
 Runs as the process `merger` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
 wrong user count.
 
+A sketch estimates a number of distinct users from an array of small counters, called registers. Sketches are compatible
+if they have the same hash seed and the same precision (see `shard.py`). Their union is then the maximum of each
+register.
+
 Broken variant: this process takes the maximum of each register without checking that the sketches are compatible. Fixed
 variant: it merges compatible sketches with Redis PFMERGE.
 
@@ -10,12 +14,16 @@ Invariants:
 - The published total, or the reason for rejecting the sketches, is recorded in the ledger before it is shown.
 - Keys written to Redis are deleted by the merge or expire after ten minutes, because the server may be the user's own.
 
-Process args: `shards` (the workload).
+Process args: `shards` (the workload, in which `shard` names each shard's process).
 
 Settings:
-    merge: "registers" merges without any check, and "pfmerge" uses Redis. The other methods first reduce the sketches
-        to their lowest precision, and "checked" also rejects different hash seeds.
-    seed: With "redis", the shards have counted directly in Redis, so their sketches are merged there.
+    merge: The merge method.
+        - "registers": Take the maximum of each register, without any check.
+        - "fold": Reduce all sketches to the lowest precision among them first.
+        - "checked": Like "fold", but reject sketches whose hash seeds differ.
+        - "pfmerge": Upload the sketches to Redis and merge them there.
+    seed: With "redis", the shards have counted directly in Redis. Their sketches are merged there, and `merge` is
+        ignored.
 """
 
 from __future__ import annotations

@@ -3,13 +3,17 @@
 Runs as the processes `s1` to `s10` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches
 gives a wrong user count.
 
+A sketch of precision p has 2^p registers. Each user is hashed to one register, which keeps the highest rank seen: the
+position of the lowest set bit in the rest of the hash. The RPC method `count` adds users, and `give` returns the sketch
+to the merge job.
+
 Broken variant: each shard has its own hash seed, and two shards use a lower precision. Fixed variant: all shards share
 one seed and one precision.
 
 Process args:
     number: The shard number, 1 to 10.
-    precision: "14", or "mixed", in which the first two shards use 13.
-    seed: "per_shard", "common", or "redis" to count with PFADD.
+    precision: "14" for all shards, or "mixed", in which the first two shards use 13.
+    seed: The hash seed: "per_shard" or "common". With "redis", the shard counts in Redis with PFADD instead.
     look_ms: The interval between trace events that describe the sketch.
 """
 
@@ -81,7 +85,7 @@ def redis_key(process: Process, name: str) -> str:
 
 
 def trace_sketch(process: Process, row: str, sketch: HyperLogLog, used: int | None = None) -> None:
-    """Trace a sketch as one heat map row. `used` is the number of registers that a merge read (default: all)."""
+    """Trace a sketch as the heat map row labelled `row`. `used` is how many registers a merge read (default: all)."""
     ranks = sketch.registers
     levels = [
         min(9, round(HEAT_LEVELS_PER_RANK * sum(ranks[start : start + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))

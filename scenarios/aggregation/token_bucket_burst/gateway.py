@@ -3,15 +3,21 @@
 Runs as the process `gateway` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
 overloads a fraud service.
 
-Broken variant: the capacity is 6,000, a full minute of tokens. Fixed variant: the capacity is 200.
+Each admitted request takes one token from its user's bucket, which refills at a fixed rate up to its capacity. Broken
+variant: the capacity is 6,000, a full minute of tokens. Fixed variant: the capacity is 200.
 
 Process args:
-    service: The upstream process.
-    second_ms: How long one second of the original report lasts in this run, which is six times faster.
-    rate: The tokens added per `second_ms`.
-    user, look_ms: The user whose bucket level is traced, and the interval between trace events.
+    service: The process to which admitted requests are forwarded.
+    second_ms: The length of one simulated second. The run is six times faster than the incident that it reproduces.
+    rate: The tokens added per simulated second.
+    user: The user whose token count is traced.
+    look_ms: The interval between those trace events.
 
-Settings: `capacity`, `clock_source`, `store`.
+Settings:
+    capacity: The maximum number of tokens in a bucket.
+    store: Where the buckets are kept: in this process ("local") or in Redis ("redis_lua").
+    clock_source: The clock that drives refills: the gateway's ("node"), the request's timestamp ("client"), or the
+        Redis server's ("redis"). With `store=local`, "redis" behaves like "node".
 """
 
 from __future__ import annotations

@@ -7,8 +7,8 @@ A slot is a shard of the key space, and the slot map says which node owns each s
 `rollout.py` moves slots between nodes in ranges of 20. Each move has an epoch, a number that orders it among all moves.
 
 Invariants:
-- The owner of a range publishes its epoch as one of its gossip keys. Nodes that are not part of a move learn of it only
-  by gossip.
+- The owner of a range publishes a gossip key for that range, whose value is the epoch of the move.
+- Nodes that are not part of a move learn of it only by gossip.
 - The slot map and the gossip state about other nodes survive a restart.
 - With `boost=on`, a node gossips to more peers for a limited time after its map changes (the fanout boost), so extra
   messages are sent only while there is an update to spread.
@@ -29,7 +29,7 @@ from scenarios.convergence.gossip_storm.slotmap import Claim, SlotMap
 
 BOOSTED_FANOUT = 6
 BOOST_MS = 3_000
-DELTA = "delta"
+DELTA = "delta"  # the value of the `payload` setting that sends only what the receiver lacks
 
 OutgoingMessages = list[tuple[NodeId, GossipMessage]]
 
@@ -113,7 +113,7 @@ class Member:
         return self._step(GossipReceived(sender, message), now)
 
     def assign(self, range_: int, claim: Claim, now: Micros) -> bool:
-        """Apply a slot move from the rollout. Return whether the slot map changed."""
+        """Assign a range to the owner in `claim`, as the rolling restart requests. Return whether the map changed."""
         changed = self.slots.apply_claim(range_, claim)
         if changed:
             self._boost(now)
@@ -145,4 +145,5 @@ def _range_key(range_: int) -> str:
 
 
 def _parse_claim(key: str, epoch: str, owner: NodeId) -> tuple[int, Claim]:
+    """Return the range number and the claim that a node's gossip key and its value announce."""
     return int(key.partition("/")[2]), Claim(int(epoch), owner)

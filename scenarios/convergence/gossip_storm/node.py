@@ -3,16 +3,23 @@
 Runs as the processes `n1` to `n50` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
 slowly during a rolling restart.
 
-A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges.
+A slot is a shard of the key space, and a node's slot map says which node owns each slot. Slots move in ranges. The new
+owner of a range announces the move in its own gossip state, which the other nodes pass on.
 
-Broken variant: each gossip message carries the entries of two random nodes. Fixed variant: messages carry the entries
-that the receiver lacks, with push-pull and a temporary fanout boost.
+Broken variant: each gossip message carries the state of only two random nodes. Fixed variant: a message carries the
+state that the receiver lacks, and `pull` and `boost` are on.
 
 The node persists a map change before acting on it, and a restarted node resumes from the saved map.
 
 Process args:
     nodes: The cluster size. Nodes are named `n1`, `n2`, …
     second_ms: How long one second lasts at the run's time scale, in milliseconds.
+
+Settings:
+    payload: The number of random nodes whose state a message carries, or "delta" for what the receiver lacks.
+    fanout, interval_ms: The number of peers contacted in each gossip round, and the interval between rounds.
+    pull: With "on", the receiver of a message responds with its own state (push-pull gossip).
+    boost: With "on", the node raises its fanout to 6 for three seconds after its slot map changes.
 """
 
 from __future__ import annotations

@@ -2,14 +2,20 @@
 
 Part of the lww-lost-update incident, in which last-write-wins conflict resolution drops profile updates.
 
-In round 1, Europe and America update different fields of each profile concurrently. In round 2, America and then Europe
-update the email address. The processes `noon` and `night` dump the disks after round 1 and round 2.
+Two regions, Europe and America, update user profiles in two rounds. In round 1, they update different fields of each
+profile concurrently. In round 2, America and then Europe update the email address. The process `noon` dumps the disks
+after round 1, and `night` after round 2.
 
-Violations: an acknowledged field is lost although no later write changed it, or an email update loses to the earlier
-value that its writer had read.
+Violations, by their stored rule names:
+- lost_field: an acknowledged update of round 1 is not the newest value in the first dump.
+- lost_later_write: Europe's acknowledged update of round 2 is not the newest value in the second dump.
 
-Coverage (required for a conclusive run): clock skew and latency were injected before the first write, both regions
-updated each profile concurrently, and Europe updated each email after reading America's update.
+Coverage (required for a conclusive run):
+- Clock skew and latency were injected before the first write.
+- Both regions updated each profile concurrently.
+- Europe updated each email address after reading America's update.
+
+To pass, both dumps must also cover every replica and be taken after all acknowledgments of their round.
 """
 
 from __future__ import annotations

@@ -11,7 +11,7 @@ with.
 
 An operation is recorded in the ledger before the editors can fetch it with `follow`.
 
-Process args: `workload` (contains the initial draft). RPC methods: `open`, `submit`, `follow`, `save`, `until_saved`.
+Process args: `workload` (contains the initial draft).
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ async def main(process: Process) -> None:
 
 
 class DocServer:
-    """The document server's RPC handlers. In `args`, `by` is the name of an editor."""
+    """The document server's RPC handlers, one per public method. In `args`, `by` is the name of an editor."""
 
     def __init__(self, process: Process, ledger: Ledger) -> None:
         self._process = process
@@ -51,7 +51,11 @@ class DocServer:
         self._trace_text()
 
     async def open(self, args: dict[str, Any]) -> Reply:
-        """Return the document, the caller's last sequence number, and the editors that have left."""
+        """Return the state from which an editor starts or resumes.
+
+        The response has the `text`, its `revision`, the sequence `number` of the caller's last accepted operation, and
+        the editors that have finished typing (`left`).
+        """
         log = self._log
         return OK, {
             "text": log.text,
@@ -61,7 +65,7 @@ class DocServer:
         }
 
     async def submit(self, args: dict[str, Any]) -> Reply:
-        """Append an editor's operation to the log and publish it. Duplicates are ignored."""
+        """Append an editor's operation to the log and make it available to `follow`. Duplicates are ignored."""
         submission = msgspec.convert(args["submission"], Submission)
         entry = self._log.append(submission)
         if entry is None:
@@ -92,7 +96,7 @@ class DocServer:
             self._changed.notify_all()
 
     async def follow(self, args: dict[str, Any]) -> Reply:
-        """Return the entries after a revision, waiting until there is one."""
+        """Return the log entries after the revision `after`, waiting until there is one (long polling)."""
         after = args["after"]
         async with self._changed:
             await self._changed.wait_for(lambda: self._published_count > after)

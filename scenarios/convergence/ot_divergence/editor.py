@@ -3,8 +3,11 @@
 Runs as the processes `alice`, `bob` and `carol` in the ot-divergence incident, in which the copies of a shared document
 diverge under concurrent edits.
 
-Broken variant: remote operations are applied at their original positions. Fixed variant (`client_buffer=on`): they are
-transformed against unacknowledged local edits first.
+A keystroke inserts or deletes a whole word (see `keystrokes.py`). Keystrokes become operations, which a `Session`
+exchanges with the other editors.
+
+Broken variant: remote operations are applied at their original positions. Fixed variant: they are first transformed,
+that is, their positions are shifted to account for unacknowledged local edits.
 
 After a crash and restart, the user types only the words that are missing from the document.
 
@@ -13,7 +16,15 @@ Process args:
     begins_ms, every_ms: The time of the first word and the interval between words.
     saves_after: The editor that saves before this one, or "".
 
-Settings: `topology`, `client_buffer`, `transform`, `wait_ack`, `edits`.
+Settings:
+    topology: Whether operations go through the document server ("server") or directly to the other editors ("p2p").
+    edits: Where the editors type: at opposite ends ("both_ends"), at the start ("one_place"), or around the same word
+        ("one_word"). Only the last involves carol.
+
+Settings that apply only with `topology=server`:
+    client_buffer: "on" transforms remote operations (the fix).
+    transform: The order of two inserts at the same position: the server's order ("tp1"), or local first ("naive").
+    wait_ack: "on" shows a local edit only after the server has acknowledged it.
 """
 
 from __future__ import annotations

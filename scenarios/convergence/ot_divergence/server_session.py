@@ -2,13 +2,16 @@
 
 Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
 
-An operation is one edit of the text. Transforming an operation shifts its positions to account for concurrent edits.
+This module does the networking between one editor and `docserver.py`, and `client.Client` transforms and applies the
+operations. An operation is one edit of the text. Transforming an operation shifts its positions to account for
+concurrent edits.
 
 Invariants:
-- A submission is retried until the server accepts it, and the server applies it only once.
+- A local operation is resent until the server accepts it, and the server applies it only once.
 - A local operation is acknowledged when it appears in the server's log, not when the submit call returns.
-- An editor that applied a remote operation without transforming it has diverged permanently. If transformation is then
-  enabled, it reloads the document, and the user retypes the edits that the server never received.
+- An editor that applies a remote operation untransformed while it shows unacknowledged edits has diverged.
+- If transformation is then enabled (`client_buffer=on`), a diverged editor reloads the document. The user retypes the
+  edits that the server never received.
 """
 
 from __future__ import annotations
@@ -118,6 +121,7 @@ class ServerSession:
             self._send_wakeup.set()
 
     def _receive(self, entry: Entry) -> None:
+        """Apply one entry of the server's log, and note whether doing so makes this editor diverge."""
         if entry.author != self._process.name:
             self._has_diverged |= (
                 self._client.pending > 0 and self._policy.has_local_echo and not self._policy.transforms_remote_ops

@@ -2,8 +2,9 @@
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 
-`PnCounterReplica` is the broken variant, and `BoundedCounterReplica` the fixed one. In the latter, the shops divide the
-stock into rights, each of which permits the sale of one unit (see `counters.py`).
+A CRDT (conflict-free replicated data type) lets replicas change independently and merge later. `PnCounterReplica` (the
+broken variant) only counts additions and sales, so both shops can sell the same unit. `BoundedCounterReplica` (the
+fixed variant) divides the stock into rights, each of which permits one shop to sell one unit (see `counters.py`).
 
 Invariants:
 - A sale needs no coordination, unless the shop has run out of rights and requests more from its peer.
@@ -14,9 +15,9 @@ Invariants:
 Settings:
     local_check: "on" stops sales from a PN-counter when the local replica shows no stock.
     tells: What a PN-counter sync sends: the whole counter ("state"), or the number of new sales ("news").
-    rights_transfer: "on" lets a shop request rights from its peer.
-    reclaim: "when_silent" takes over the peer's rights if that request gets no response.
-    saves: "each_sale" persists the counter with every sale.
+    rights_transfer: "on" lets a shop that has run out of rights request more from the other shop (its peer).
+    reclaim: With "when_silent", a shop takes over its peer's rights if a request for rights gets no response.
+    saves: When the counter is persisted: with every sale ("each_sale"), or only with a sync ("each_exchange").
 """
 
 from __future__ import annotations

@@ -3,16 +3,18 @@
 Runs as the processes `europe` and `america` in the pn-counter-oversell incident, in which two shops sell the same stock
 during a partition.
 
-Broken variant: the stock is a PN-counter, so both shops can sell the same units during a partition. Fixed variant: it
-is a bounded counter, and each shop sells only its own quota.
+Broken variant: the stock is a PN-counter, a replicated counter without a lower bound, so both shops can sell the same
+units during a partition. Fixed variant: the stock is a bounded counter, and each shop sells only its own quota.
 
 Process args:
     peer: The other shop.
-    split: The initial allocation of units, as "Europe+America".
+    split: The units that Europe and America start with, such as "10+10".
     exchange_ms: The interval between syncs with the peer.
-    patience_ms: The timeout for calls to the peer or the central store.
+    patience_ms: The timeout for calls to the peer, the Raft store or Redis.
 
-Settings: `inventory`, and those listed in `replicated.py`.
+Settings:
+    inventory: Where the stock is kept. With "pn" (PN-counter) or "bounded", each shop has a replica, and the settings
+        in `replicated.py` apply. With "cp" (the Raft store) or "redis", both shops share one central count.
 """
 
 from __future__ import annotations

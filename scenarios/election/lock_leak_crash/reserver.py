@@ -8,13 +8,21 @@ A hold is a worker's reservation of one unit of stock, stored as a Redis key (se
 Broken variant: holds have no TTL, so they leak when the worker crashes. Fixed variant: holds have a TTL, are renewed by
 a heartbeat, and are used only if they still carry the worker's owner token.
 
-An owner token identifies one purchase in one process (`w1/4711/3`: name, PID, purchase). Holds are tracked only in
-memory, so a restarted worker is a new owner and knows nothing of its earlier holds.
+An owner token is the value of a hold's key. It identifies one purchase in one process (`w1/4711/3`: name, PID,
+purchase). A worker remembers its holds only in memory, so after a restart it cannot release the earlier ones.
 
-Process args: `ttl_ms` (the hold TTL), `tick_ms` (the unit of checkout durations), `alive_ms` (the worker's lease TTL,
-for the crash cleanup in `reaper.py`).
+Process args:
+    ttl_ms: The TTL of a hold.
+    tick_ms: The length of a tick, the unit of checkout durations.
+    alive_ms: The TTL of the lease that shows that this worker is running (see `reaper.py`).
 
-Settings: `ttl`, `heartbeat`, `owner_token`, `crash_cleanup`, `atomic`.
+Settings:
+    ttl: "2s" gives holds a TTL of `ttl_ms`. With "none", they never expire.
+    heartbeat: "on" renews a hold every TTL/3 during checkout.
+    owner_token: "on" checks that a hold still has this purchase's token before renewing, selling or releasing it.
+    atomic: "on" sets a hold and its TTL in one command. With "off", a crash can separate the two.
+    crash_cleanup: What releases a stopped worker's holds: its own SIGTERM handler ("atexit"), the other workers
+        ("reaper"), or nothing ("off").
 """
 
 from __future__ import annotations

@@ -3,19 +3,21 @@
 Runs as the processes `m1` to `m3` in the split-brain-scheduler incident, in which two schedulers lead during a
 partition and send the same email.
 
-A monitor sees only missing responses, so it cannot distinguish a crashed primary from a partitioned one that still
-serves its side. This creates the broken variant's second primary; the fixed variant does not keep its lock in Redis.
+In the broken variant, the schedulers keep their leader lock on this Redis primary. A monitor sees only missing
+responses, so it cannot distinguish a crashed primary from a partitioned one that still serves its side of the
+partition. Promoting the replica then creates a second primary. The fixed variant does not keep its lock in Redis.
 
-When the old primary returns, one monitor makes it a replica of the new one, which discards its writes from the
-partition.
+When the old primary is reachable again, one monitor demotes it to a replica of the new primary. The writes that the old
+primary accepted during the partition are discarded.
 
 Process args:
-    others: The other monitors.
-    probe_ms: The interval between probes.
-    timeout_ms: The timeout of the fixed-timeout detector.
-    speaks: Whether this monitor demotes the old primary.
+    others: The names of the other monitors.
+    probe_ms: The interval between probes of the primary, and the timeout of each probe.
+    timeout_ms: How long the "fixed" detector waits for a response before it suspects the primary.
+    speaks: Whether this is the monitor that demotes the old primary.
 
-Settings: `detector`.
+Settings:
+    detector: The failure detector: "fixed" (a fixed timeout) or "phi" (phi accrual).
 """
 
 from __future__ import annotations
@@ -69,7 +71,10 @@ class Promoter:
         return OK, {"down": self._is_primary_down()}
 
     async def monitor_primary(self) -> None:
-        """Probe the primary forever, and fail over once a majority of monitors suspect it."""
+        """Probe the primary forever. Promote the replica once a majority of monitors suspect the primary.
+
+        When the old primary responds again, the monitor with the `speaks` arg demotes it.
+        """
         while True:
             is_primary = await self._probe()
             if is_primary is not None:
@@ -119,5 +124,6 @@ class Promoter:
 
 
 def _build_detector(decider: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
+    """Build a failure detector for the primary. `decider` names its algorithm (see `DETECTOR_ALGORITHMS`)."""
     policy = DetectPolicy(decider=decider, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
     return FailureDetector(policy, [PRIMARY])

@@ -2,10 +2,13 @@
 
 Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
 
+The job log is a Redis set of the completed jobs: `record` adds a job, and `recorded` returns them all.
+
 A client uses the first reachable server that reports the primary role, so two primaries can each grant the lock.
 
-Replication is asynchronous unless `replicated` is set, which uses `WAIT`. If `WAIT` times out, the write still exists
-on the primary and can only be undone by deleting it.
+By default, a write does not wait for the replica. With `replicated`, each write waits for it with the `WAIT` command,
+and acquiring or extending the lock fails if the wait times out. The write still exists on the primary in that case, so
+a failed `acquire` deletes its key again.
 """
 
 from __future__ import annotations
@@ -34,7 +37,14 @@ class NoPrimary(FaultlineError):
 
 
 class RedisLeaderStore:
-    """A `LeaderStore` on whichever Redis server is currently the primary."""
+    """A `LeaderStore` on whichever Redis server is currently the primary.
+
+    Args:
+        urls: The primary and the replica.
+        prefix: The run's key prefix.
+        name: The name of the lock.
+        replicated: Whether each write waits up to `WAIT_MS` for the replica to acknowledge it.
+    """
 
     def __init__(self, urls: Iterable[str], prefix: str, name: str, *, replicated: bool) -> None:
         self._servers = [RedisClient(url) for url in urls]  # the most recent primary comes first
@@ -71,7 +81,7 @@ class RedisLeaderStore:
             await server.close()
 
     async def _write(self, script: str, keys: tuple[str, ...], *values: str | int) -> tuple[Any, bool]:
-        """Run a script on the primary. Return its result and whether it met the replication requirement."""
+        """Run a script on the primary. Return its result, and False only if the wait for the replica timed out."""
 
         async def write(server: RedisClient) -> tuple[Any, bool]:
             if not self._replicated:

@@ -3,18 +3,24 @@
 Runs as the processes `s1` to `s5` in the split-brain-scheduler incident, in which two schedulers lead during a
 partition and send the same email.
 
-Broken variant: the lock is in Redis, and a new leader catches up from the job log. Fixed variant: the lock is a Raft
-lease, and a new leader registers its fencing token with the mailer and asks it what was sent (`fence_on_acquire`).
+A job sends email in batches through the `mailer` process. Each job is due in a slot, a one-second period counted from a
+start time that the mailer gives to all schedulers. The leader checks the lock immediately before each job, but it can
+still be paused between the check and the job.
 
-The leader checks the lock immediately before each job, but it can still be paused between the check and the job. Each
-job is due in a slot, a one-second period counted from a start time that the mailer gives to all schedulers.
+Broken variant: the lock is in Redis, and a new leader skips the jobs in the job log, the list of completed jobs that is
+stored with the lock. Fixed variant: the lock is a Raft lease, and `fence_on_acquire` is on.
 
 Process args:
-    jobs: The workload, each with `job`, `slot`, `batches` and `recipients`.
-    lock, replicated: The lock store and the Redis replication mode.
+    jobs: The workload. Each item has `job` (its name), `slot`, `batches` (their number) and `recipients` (per batch).
+    lock: The store that holds the lock: "redis" or "raft".
+    replicated: With "wait1", each Redis write waits for one replica.
     ttl_ms, poll_ms: The lock TTL and the interval between attempts to acquire the lock.
     slot_ms, batch_ms: The length of a slot and the delay between batches.
     slots: The number of slots after which the scheduler exits.
+
+Settings:
+    fence_on_acquire: With "on", a new leader registers its fencing token with the mailer. It then reads the sent
+        batches from the mailer instead of from the job log.
 """
 
 from __future__ import annotations
@@ -39,7 +45,11 @@ async def main(process: Process) -> None:
 
 
 class Scheduler:
-    """One scheduler's election loop and job execution. `start_ns` is the start time of slot 0."""
+    """One scheduler's election loop and job execution.
+
+    `start_ns` is the start time of slot 0. In the methods, `owner` is the unique ID under which the scheduler acquired
+    the lock, and `token` is the fencing token of that acquisition.
+    """
 
     def __init__(self, process: Process, store: LeaderStore, mailer: RpcClient, start_ns: int) -> None:
         self._process = process
@@ -157,4 +167,5 @@ class Scheduler:
 
 
 def _log_entry(job: dict[str, Any]) -> str:
+    """Return the ID of a job in the job log and in the mailer's state, such as "tick@4"."""
     return f"{job['job']}@{job['slot']}"

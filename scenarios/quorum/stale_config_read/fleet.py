@@ -3,14 +3,27 @@
 Runs as the process `fleet` in the stale-config-read incident, in which a partitioned member of an etcd-style store
 serves outdated configuration.
 
-A service first tries the member in its own rack. Broken variant: it uses a serializable read, which a partitioned
-member serves from stale state. Fixed variant: it uses a linearizable read. With `read=at_least_told`, a service that
-was deployed with a minimum version rejects older ones.
+The store has five members, kv1 to kv5, one per rack. The `admin` process writes configuration version 1, and then
+version 2 while kv5 is partitioned. Each service records the version that it starts with, for the oracle.
+
+Broken variant: a service uses a serializable read, which kv5 serves from its stale state. Fixed variant: it uses a
+linearizable read.
 
 Process args:
-    services: The workload, each with `service`, `member` (the member in its rack) and `told` (its minimum version).
+    services: The workload. Each item has `service` (its name), `member` (the number of the member in its rack) and
+        `told` (the minimum version that the service was deployed with).
     from_ms, every_ms: The time of the first start and the interval between starts.
     timeout_ms: The read timeout.
+
+Settings:
+    read: The read mode.
+        - "serializable": The member responds from its local state.
+        - "at_least_told": The same, but the service tries the next member if the version is below its minimum.
+        - "lease": The read relies on the leader's lease, and therefore on its clock.
+        - "linearizable": The leader confirms the read with a quorum.
+    asks: The members that a service contacts. It starts with the one in its own rack, if that one is included.
+        - "nearest": All five.
+        - "others": Only kv1 to kv4. Services in rack 5 start with kv1.
 """
 
 from __future__ import annotations
@@ -68,7 +81,11 @@ class Fleet:
             process.history.ok(index, "get", {**details, "version": 0 if entry is None else int(entry.value)})
 
     async def _read(self, first: int, member_count: int, mode: str, min_version: int) -> KeyValue | None:
-        """Read the configuration, trying the members from `first` onwards until one returns at least `min_version`."""
+        """Read the configuration, retrying until a member returns at least `min_version`.
+
+        The members numbered 1 to `member_count` are tried in rotation, starting at `first`. Raise `Refused` if a read
+        fails.
+        """
         while True:
             kv = await open_kv(
                 self._process,

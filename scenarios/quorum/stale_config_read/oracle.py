@@ -3,12 +3,17 @@
 Part of the stale-config-read incident, in which a partitioned member of an etcd-style store serves outdated
 configuration.
 
-In a service's history record, `asks` is the store member that it contacted first. The member kv5 is in rack 5.
+The store has five members, kv1 to kv5, one per rack. In a service's history record, `asks` is the member that the
+service contacted first.
 
 Violation: a service reads an older version than one that was committed before the read began.
 
-Coverage (required for a conclusive run): version 2 was committed while kv5 was partitioned, the leader then crashed,
-and at least 20 services in kv5's rack started after the commit and during the partition.
+Coverage (required for a conclusive run):
+- Version 2 was committed while kv5 was partitioned.
+- The leader crashed after that commit.
+- At least 20 services in kv5's rack started after the commit and during the partition.
+
+To pass, every service must also have started.
 """
 
 from __future__ import annotations
@@ -73,7 +78,7 @@ def _stale_read(invoked: Line, completed: Line, config_writes: list[Line]) -> It
 
 
 def _fault_interval(records: Records, fault_kind: str) -> tuple[int, float]:
-    """Return the start and end times of one of the incident spec's faults."""
+    """Return when the incident spec's fault of this kind took effect and ended, in nanoseconds (0 if it did not)."""
     lines = [line for line in records.fault_log() if line["do"] == fault_kind and line["on"] != MANUAL_TRIGGER]
     start_ns = min((line["mono_ns"] for line in lines if line["phase"] == "landed"), default=0)
     return start_ns, max((line["mono_ns"] for line in lines if line["phase"] == "ended"), default=0.0)

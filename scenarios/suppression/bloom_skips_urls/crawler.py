@@ -3,16 +3,25 @@
 Runs as the processes `c1` and `c2` in the bloom-skips-urls incident, in which a web crawler skips new pages because its
 Bloom filter is saturated.
 
-Broken variant: this process skips every URL that the filter reports as seen. Fixed variant (`exact_fallback`): it
-verifies high-value URLs against the exact set before skipping them.
+The crawlers share two records of known URLs. The Bloom filter (`urlfilter.py`) is cheap, but can report a new URL as
+seen. The exact set (`seenset.py`) is accurate but expensive.
+
+Broken variant: this process skips every URL that the filter reports as seen. Fixed variant: it first looks up the
+high-value URLs, which the site's sitemap lists, in the exact set.
 
 Invariants:
-- A URL is claimed in the exact set before it is fetched, so it is never fetched twice.
+- A crawler fetches a linked page only if it was the first to add (claim) its URL in the exact set, so no page is
+  fetched twice.
 - A request that the filter or the exact set drops is retried. Both keep their state in memory, so a restart also
   discards the request's effect.
 
-Process args: `turn` and `turns` (the crawler takes every `turns`-th hub, starting at `turn`), `polite_ms` (the delay
-between hubs).
+Process args:
+    turn, turns: This crawler's index and the number of crawlers. It visits every `turns`-th hub, starting at `turn`.
+    polite_ms: The delay between hubs.
+
+Settings:
+    exact_fallback: Which URLs to look up in the exact set when the filter reports them as seen: "none", "high_value" or
+        "all_positives".
 """
 
 from __future__ import annotations

@@ -1,14 +1,17 @@
-"""The outbox relay: it publishes pending rows in batches and marks them as published, until none are left.
+"""The outbox relay: it publishes order events from the outbox table to the message bus, until none are left.
 
 Runs as the process `relay` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
 events twice.
 
-The relay is the same in both variants, because no order of the two steps is safe against a crash between them.
-Publishing first duplicates the batch, and marking first loses it. A message counts as published only once the bus has
+The order service writes one outbox row per event (see `outbox.py`). For each batch of rows, the relay takes two steps:
+it publishes the events, and it marks the rows as published. A message counts as published only once the bus has
 acknowledged it.
 
+The relay is the same in both variants, because neither order of the steps is safe against a crash between them.
+Publishing first duplicates the batch, and marking first loses it.
+
 Process args:
-    bus, qos: The message bus and its quality of service.
+    bus, qos: The message bus and its MQTT quality of service level ("1" or "2").
     mark: Mark rows "after" or "before" publishing them.
     batch, poll_ms: The batch size and the delay between batches.
 """
@@ -48,7 +51,7 @@ class Relay:
         self._steps = [self._publish, self._mark] if process.args["mark"] == "after" else [self._mark, self._publish]
 
     async def relay_batch(self, rows: list[Row]) -> None:
-        """Run both steps for a batch, with the failpoint between them."""
+        """Publish and mark a batch in the configured order, with a failpoint between the two steps."""
         first, second = self._steps
         await first(rows)
         await self._process.failpoint("outbox.between_publish_and_mark", events=[row.event for row in rows])

@@ -12,11 +12,12 @@ Invariants:
 - A decrement that committed just before a crash is added to the ledger after the restart.
 
 Process args:
-    bus, qos: The message bus and its quality of service.
+    bus, qos: The message bus and its MQTT quality of service level ("1" or "2").
     stock: The initial number of units.
     pick_ms: The processing time per event.
-    dedup_store: "same_txn" or "memory".
-    dedup_by: "event_id" or "payload".
+    dedup_store: Where processed events are recorded: in the stock's database ("same_txn"), or in "memory", which a
+        crash erases.
+    dedup_by: What identifies a duplicate: the "event_id", or a hash of the order's "payload".
 """
 
 from __future__ import annotations
@@ -83,7 +84,11 @@ class Stock:
         return await ledger_outbox.open_ledger(process, self._db)
 
     def apply_event(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
-        """Decrement the stock for an event. With `dedup`, drop an event that was already processed."""
+        """Decrement the stock for an event, and return the ledger entry: "decremented" or "dropped".
+
+        `event` is the event's ID, and `message` the bus's ID for this delivery. With `dedup`, an event that was already
+        processed is dropped.
+        """
         key = _fingerprint(order) if self._by_payload else event
         fields = {"event": event, "message": message}
         with transaction(self._db):

@@ -3,22 +3,25 @@
 Runs as the processes `c1` and `c2` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes
 and leaves bank accounts locked.
 
+In 2PC, each bank locks its account and votes, and the coordinator then decides to commit or abort. A transfer is in
+doubt at a bank that has voted yes but has not received the decision.
+
 Broken variant: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down.
 Fixed variant: decisions are stored in Raft, and a standby takes over when the leader's lease expires.
 
 Invariants:
 - A coordinator accepts transfers only while it leads, but always completes those that it has started.
-- The leader periodically recovers transfers that a crashed coordinator left open, including its own from before a
-  restart.
-- A request to the Raft store times out after one lease period, because a paused node would otherwise delay every
+- The leader periodically sweeps: it finishes the transfers that a crashed coordinator left open, including its own from
+  before a restart.
+- A request to the Raft store times out after `lease_ms`, because a paused Raft node would otherwise delay every
   decision. Such requests are safe to retry.
 
 Process args:
-    banks: The participants.
-    protocol: "two-phase" or "saga".
+    banks: The names of the bank processes.
+    protocol: "two-phase" (see `two_phase.py`) or "saga" (see `transfer_saga.py`).
     coordinator: "single", or "raft" for leader election with a standby.
-    coord_log: "local" or "replicated".
-    lease_ms, sweep_ms: The leader lease and the interval between recovery sweeps.
+    coord_log: Where decisions or open sagas are logged: in a file ("local") or in the Raft store ("replicated").
+    lease_ms, sweep_ms: The duration of the leader's lease and the interval between sweeps.
 """
 
 from __future__ import annotations

@@ -5,8 +5,8 @@ refunded.
 
 Invariants:
 - A booking's outcome, its place and its ledger entry commit in one transaction.
-- With `once`, a repeated request gets the existing outcome, and a cancelled booking stays cancelled. Without it, each
-  request books another place.
+- With `book(once=True)`, a repeated request gets the existing outcome, and a cancelled booking stays cancelled.
+  Otherwise, each request books another place.
 - A place stays assigned until it is cancelled. A new booking gets the lowest free number.
 """
 
@@ -33,7 +33,8 @@ SELECT n FROM numbers WHERE n NOT IN (SELECT place FROM bookings WHERE state = '
 class Bookings:
     """One service's bookings. `places` is the capacity, or None for unlimited.
 
-    Changes return a ledger entry of kind "booked", "refused", "cancelled" or "repeated".
+    `book` and `cancel` return an entry for the caller to append to its ledger. The entry's kind is "booked", "refused"
+    (rejected because no place is free), "cancelled" or "repeated" (nothing changed).
     """
 
     def __init__(self, path: Path, places: int | None = None) -> None:
@@ -45,7 +46,7 @@ class Bookings:
         return await ledger_outbox.open_ledger(process, self._db)
 
     def book(self, booking: str, *, once: bool) -> tuple[Entry, bool]:
-        """Book a place. Return the ledger entry and whether the booking has a place."""
+        """Book a place, idempotently if `once`. Return the ledger entry and whether the booking has a place."""
         with transaction(self._db):
             state = self._state(booking)
             if state is not None and once:

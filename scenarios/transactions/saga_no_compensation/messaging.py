@@ -3,8 +3,13 @@
 Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
 refunded.
 
-With `style=choreography` (broken), each service subscribes to events and publishes its results. With
-`style=orchestrator` (fixed), only the orchestrator subscribes, and it calls the services directly.
+Settings:
+    style: With "choreography" (broken), each service subscribes to events and publishes its results. With
+        "orchestrator" (fixed), only the orchestrator subscribes, and it calls the services directly.
+    bus: The message bus: "mqtt" or "redis".
+    delivery: Whether a message is fire-and-forget ("qos0") or kept until it is acknowledged ("qos1-persistent").
+    ack: Whether a subscriber acknowledges a message "before" or "after" handling it.
+    idempotent_steps: With "on", the services ignore a repeated saga step.
 """
 
 from __future__ import annotations
@@ -21,7 +26,7 @@ REQUESTED = "booking.requested"
 FLIGHT_BOOKED = "flight.booked"
 ROOM_REFUSED = "room.refused"
 
-FULL = 409  # no place is available
+FULL = 409  # the hotel has no free room
 
 
 @asynccontextmanager
@@ -42,7 +47,10 @@ def has_idempotent_steps(process: Process) -> bool:
 
 
 async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[str, Any]], Awaitable[None]]) -> None:
-    """Subscribe to a topic and handle its messages forever, one at a time, acknowledging each afterwards."""
+    """Subscribe to a topic and handle its messages forever, one at a time.
+
+    Each message is acknowledged after `handle` returns, unless the bus already acknowledged it (`ack=before`).
+    """
     await bus.subscribe(topic)
     process.report_ready()
     while True:
@@ -52,7 +60,10 @@ async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[
 
 
 async def call_payd(process: Process, payd: RpcClient, method: str, booking: dict[str, Any]) -> None:
-    """Charge or refund a booking, retrying until payd responds. The idempotency key is the same on every retry."""
+    """Charge or refund a booking at the payment service (payd), retrying until it responds.
+
+    `method` is the RPC method to call. The idempotency key is the same on every retry.
+    """
     value = {"order": booking["id"], "cents": booking["cents"], "key": f"{booking['id']}/{method}"}
     index = process.history.invoke(method, value)
     response = await payd.call_until_answered(method, token=0, caller=process.name, request=index, **value)

@@ -3,13 +3,27 @@
 Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
 refunded.
 
-The process `comp` is the compensator, which refunds and cancels flights. `coord` is the saga coordinator.
+A booking is a paid flight followed by a hotel room. If the hotel rejects the booking, the compensator (the process
+`comp`) must refund the payment and cancel the ticket. The process `coord` is the saga orchestrator.
 
-Violations: a customer is charged without a room, is refunded but keeps a ticket, or has a room without a paid flight; a
-charge, refund, ticket or room is duplicated; or a seat or room is assigned to two bookings.
+Violations:
+- A customer whom the hotel rejected has no room but is still charged.
+- A customer is refunded but keeps a ticket.
+- A customer has a room without a paid flight.
+- A charge, refund, ticket or room is duplicated.
+- A seat or room is assigned to two bookings at once.
+- A room number exceeds the hotel's capacity.
+- A ledger has a booking that is not in the workload.
 
-Coverage (required for a conclusive run): the hotel rejected exactly the bookings beyond its capacity, all while the
-compensator was down, and `coord` crashed between a rejection and its compensation.
+Coverage (required for a conclusive run):
+- Every booking was requested.
+- The hotel rejected exactly the bookings beyond its capacity.
+- All rejections occurred while the compensator was down.
+- The orchestrator crashed between a rejection and its compensation.
+- All sagas finished, or had `GRACE_S` to finish after the last fault.
+- With `handler_crash=once` and `compensation=on`, the compensator crashed between a refund and the cancellation.
+
+To pass, the hotel must also have responded to every booking.
 """
 
 from __future__ import annotations
@@ -130,7 +144,10 @@ def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Ite
 
 
 def _double_assignments(records: Records) -> Iterator[Evidence]:
-    """Yield places that two bookings hold at once, and nonexistent rooms. A cancelled place may be reassigned."""
+    """Yield a violation for each seat or room that two bookings hold at once, and for each nonexistent room.
+
+    A seat or room may be reassigned after its booking is cancelled.
+    """
     for service, place_kind in (("flight", "seat"), ("hotel", "room")):
         holders: dict[int, Line] = {}
         for line in records.ledger(service):

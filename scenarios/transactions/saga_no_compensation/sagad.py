@@ -1,16 +1,19 @@
-"""The saga coordinator, which books the flight and then the room, and has the flight refunded if the hotel is full.
+"""The saga orchestrator, which books the flight and then the room, and has the flight refunded if the hotel is full.
 
 Runs as the process `coord` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
+
+A saga is one booking's sequence of steps, and a compensation is the action that undoes a step (see `saga.py`). Only the
+flight has a compensation, which the process `comp` performs if the `compensation` setting is on.
 
 Fixed variant (orchestration): this process calls each service and logs the saga's progress. Broken variant
 (choreography): the services react to each other's events, and this process only observes room rejections.
 
 Invariants of the orchestrator:
-- With `ack=after`, a request is acknowledged only once its saga is in the log, so a crash cannot lose it.
+- With `ack=after`, a booking request is acknowledged only once its saga is in the log, so a crash cannot lose it.
 - After a restart, every unfinished saga in the log is resumed.
-- With `retry_until_confirmed`, a compensation is retried until it is confirmed. Otherwise it is tried once, and a
-  failure leaves the saga stuck.
+- With `retry_until_confirmed=on`, a compensation is retried until `comp` responds. Otherwise it is tried once, and a
+  failure ends the saga in the phase "stuck".
 
 Process args: `patience_ms` (the timeout per compensation attempt), `retry_ms` (the delay between attempts).
 """
@@ -90,7 +93,7 @@ class Orchestrator:
             self._process.trace(f"saga.{saga.phase}", booking=saga.id)
 
     def _plan(self, saga: Saga) -> Plan:
-        """Return the saga's plan. A compensation in progress completes even if the setting is turned off."""
+        """Return the saga's steps. A compensation in progress completes even if `compensation` is turned off."""
         compensates = saga.phase == "undoing" or self._process.setting("compensation") == "on"
         return (Step("flight", "undo_flight" if compensates else ""), Step("room"))
 
