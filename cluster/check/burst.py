@@ -5,6 +5,10 @@ so far can be linearized (see `register`). When many compare-and-sets overlap, t
 linearization is usually easy. This module supplies the register's state graph and heuristics for `search` (Wing & Gong
 1993, with Lowe's memoization).
 
+The search linearizes one operation at a time. An operation is *eligible* to be next if it was invoked before the first
+successful completion that is not linearized yet. A write is *hidden* if it takes effect just before another write,
+which overwrites it. Sets of operations are bit masks, with one bit per operation.
+
 A search that reaches its step limit raises `SearchLimitExceeded`, and never produces a verdict.
 """
 
@@ -28,8 +32,11 @@ Node = tuple[int, Value, int]
 class Burst:
     """The state graph of one burst.
 
-    `starts` are the configurations before the burst. `pending` are the operations that were pending at that point,
-    and the masks in `starts` use their bits. `events` are the invocations and completions of the burst.
+    Args:
+        starts: The configurations before the burst.
+        pending: The operations that were pending before the burst. The masks in `starts` use their `Op.bit`.
+        events: The invocations and completions of the burst, in history order.
+        step_counter: Accumulates the search steps taken.
     """
 
     def __init__(
@@ -92,10 +99,14 @@ class Burst:
                 return done, state, maybe_hidden & ~done
 
     def is_complete(self, node: Node) -> bool:
+        """Return whether every successful operation is linearized."""
         return not self._required_mask & ~node[0]
 
     def _all_written(self, starts: list[Node]) -> bool:
-        """Return whether every value that must still be observed is available. Most violations fail this test."""
+        """Return False if a successful read or CAS needs a value that is in no start node and is never written.
+
+        This test needs no search, and finds most violations.
+        """
         values = {state for _, state, _ in starts} | {op.value for op in self._ops if op.f != "read"}
         already_linearized = 0  # linearized in some start configuration, so the values they observed may be gone
         for done, _, _ in starts:
@@ -155,7 +166,10 @@ class Burst:
         return [after for _, _, after in ranked]
 
     def _values_needed(self, done: int) -> set[Value]:
-        """Return the values that remaining completed operations need, directly or through optional CAS operations."""
+        """Return the values that the remaining successful reads and CAS operations must observe.
+
+        If a pending or indeterminate CAS can produce such a value, the value that it expects is needed too.
+        """
         wanted: set[Value] = set()
         optional: list[Op] = []
         for op in self._ops:

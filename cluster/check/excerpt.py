@@ -1,10 +1,13 @@
-"""Checks excerpts of one key's history, so that a violation late in a long history is proven in bounded time.
+"""Checks short parts of one key's history, so that a violation late in a long history is proven in bounded time.
 
-An *excerpt* is the last part of a history, together with the mutations that were pending when that part began.
+`history_checker` uses this module when a full search is too slow, and `witness` uses it to find a small counterexample.
+
+An *excerpt* is the last part of a history, together with the mutations that were pending when that part began. It
+assumes nothing about what came before: the key may start with any value, and those pending mutations become
+*indeterminate* (they may take effect at any time, or never).
 
 Invariants:
-- An excerpt is easier to linearize than the history: the key may start with any value, and operations that are pending
-  at its start are indeterminate. If an excerpt is not linearizable, neither is the whole history.
+- If an excerpt is not linearizable, neither is the whole history. A linearizable excerpt proves nothing.
 - A check that runs out of search steps returns None, never a guess.
 """
 
@@ -28,7 +31,7 @@ _STEPS_PER_CHECK_MAX = 2_000
 _NEARBY_OPERATIONS = 200  # the operations before an excerpt that `drop_older_operations` keeps
 # How many of the latest mutations are examined as the one that a stale read missed.
 _MISSED_MUTATIONS_MAX = 8
-_INDETERMINATE_MAX = 8
+_INDETERMINATE_MAX = 8  # with more indeterminate operations, an excerpt is checked by depth-first search
 
 
 class Excerpt(msgspec.Struct, frozen=True):
@@ -45,7 +48,10 @@ class Excerpt(msgspec.Struct, frozen=True):
 
 
 def build_excerpt(history: Sequence[Operation], first: int, initial_values: tuple[State, ...] | None) -> Excerpt:
-    """Return the history from index `first` on, plus the mutations pending then. `history` is in invocation order."""
+    """Return the history from index `first` on, plus the mutations that were pending then.
+
+    `history` is in invocation order. `initial_values` applies only if the excerpt is the whole history (`first <= 0`).
+    """
     if first <= 0:
         return Excerpt(tuple(o for o in history if o.constrains), initial_values)
     invoked_at = history[first].invoked_at
@@ -58,7 +64,10 @@ def build_excerpt(history: Sequence[Operation], first: int, initial_values: tupl
 
 
 def drop_older_operations(history: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
-    """Drop the operations that completed long before index `first`. Return the rest and the number dropped."""
+    """Drop the operations more than `_NEARBY_OPERATIONS` before index `first`. Return the rest and the number dropped.
+
+    An older operation that was still pending at the cutoff is kept, as an indeterminate one.
+    """
     begin = first - _NEARBY_OPERATIONS
     if begin <= 0:
         return list(history), 0
@@ -109,7 +118,10 @@ def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]
 
 
 class BudgetedChecker:
-    """Checks excerpts within a shared step budget. Once the budget is spent, every result is None."""
+    """Checks excerpts of one key within a *budget*: a number of search steps that all its checks share.
+
+    A check that does not fit in `steps_left` is undecided. `has_appends` is whether the key has append operations.
+    """
 
     def __init__(self, has_appends: bool, budget_steps: int = _BUDGET_STEPS) -> None:
         self.has_appends = has_appends
@@ -167,7 +179,7 @@ class BudgetedChecker:
 
 
 def prove_stale_read(history: Sequence[Operation], at: int, initial_values: tuple[State, ...] | None) -> Excerpt | None:
-    """Try to prove the most common violation: operation `at` missed a mutation that completed before it started.
+    """Try to prove the most common violation: `history[at]` missed a mutation that completed before it started.
 
     Return a non-linearizable excerpt as the proof, or None if none was found.
     """

@@ -1,12 +1,14 @@
 """Determines the value that a key held before its history began: parses a stated value, or infers candidates.
 
-An unstated initial value is modelled as one write of an unknown value before the history starts.
+`history_checker` needs this for histories that were recorded on a store that was not empty. If the user states no
+initial value, each value that an early read or CAS observed is a *candidate*, and so is absent. The key is linearizable
+if it is linearizable from any one candidate.
 
 Invariants:
-- Only operations that may precede every mutation can observe the initial value. If none does, the value is irrelevant
-  and absent represents all values.
-- A value that a failed write tried to store before it was first observed is not a candidate. Otherwise the initial
-  value would mask a failed write that took effect.
+- An operation that was invoked after a successful write or CAS returned cannot observe the initial value.
+- If no operation can observe the initial value, absent is the only candidate.
+- A value is not a candidate if a failed write tried to store it before it was first observed. Otherwise a failed write
+  that took effect would be mistaken for the initial value.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Classifies a linearizability violation that has a single cause, such as a stale read or a read of a failed write."""
+"""Finds the cause of a linearizability violation for `witness`, such as a stale read or a read of a failed write.
+
+A cause is found only if the *culprit*, the operation that cannot be linearized, is a successful read or CAS. The cause
+explains why the key cannot have held the value that the culprit *observed* (returned or expected).
+"""
 
 from __future__ import annotations
 
@@ -19,14 +23,14 @@ INITIAL = "initial"
 
 
 class Reason(msgspec.Struct, frozen=True):
-    """Why `value` cannot have been observed.
+    """Why the culprit cannot have observed `value`.
 
     `kind` is one of the following. `operation` is None only for "unwritten".
         "unwritten": No operation wrote the value.
-        "failed": Only `operation` wrote it, and that failed.
-        "later": Only `operation` wrote it, and that was invoked afterwards.
-        "overwritten": `operation` had overwritten it.
-        "initial": It must be the initial value, but `operation` needs a different one.
+        "failed": Every write of the value that started in time failed. `operation` is the last of them.
+        "later": Every write of the value was invoked after the culprit returned. `operation` is the first of them.
+        "overwritten": `operation` overwrote the value before the culprit was invoked.
+        "initial": The value can only be the key's initial value, but `operation` observed a different initial value.
     """
 
     kind: str

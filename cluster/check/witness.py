@@ -1,11 +1,18 @@
-"""Minimizes a linearizability violation to a small counterexample, the *witness*.
+"""Reduces a linearizability violation to a few operations that a person can read: the *witness*.
 
-Invariants:
-- A proven witness is non-linearizable by itself: every reduction is checked again before it is accepted.
-- Reductions are sound for the whole history. A read can always be removed, and a mutation can be removed if no
-  remaining operation observes it.
-- The values that an operation could have observed are computed from the surrounding history, not from the witness.
-- Work is bounded for any history length: excerpts of its end are tried, shortest first (see `excerpt`).
+`history_checker` finds the *culprit*, the operation that cannot be linearized. `build_witness` then explains it:
+1. Find a *proof*: a set of operations that is not linearizable by itself. The candidates are *excerpts* (see
+   `excerpt`): the culprit with the operations from about 16 before it, then from 64 before it, and so on.
+2. Shrink the proof by removing operations. Each smaller set is checked again before it is accepted.
+3. For each successful read or CAS in the proof, list the values that it could have observed. This step also uses the
+   operations that were removed.
+
+The checks have a *budget*, a limit on their search steps, so a longer history does not need a longer search.
+If no proof is found, the witness shows the culprit and the last few operations before it.
+A *position* is the index of an invocation or completion in the history.
+
+Invariant: shrinking never creates a violation. It removes only reads, and mutations that no remaining operation
+observes.
 """
 
 from __future__ import annotations
@@ -31,8 +38,8 @@ from cluster.check.reasons import INITIAL, Reason, find_reason
 from cluster.check.search import SearchLimitExceeded
 
 POSSIBLE_VALUES_MAX = 8
-_EARLIER_SHOWN = 8
-_EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)
+_EARLIER_SHOWN = 8  # the operations shown before the culprit if there is no proof
+_EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)  # how many operations before the culprit each excerpt starts
 # The number of preceding operations used to compute the values that an operation could have observed.
 _SURROUNDING_OPERATIONS = 48
 
@@ -64,7 +71,7 @@ class Witness(msgspec.Struct, frozen=True):
         omitted: The number of the key's operations up to the violation that are not shown.
         shown: The operations of the counterexample, in invocation order.
         reason: The cause of the violation, if there is a single one.
-        proven: False if the budget ran out before the operations shown were a proof by themselves.
+        proven: Whether the operations shown are non-linearizable by themselves. False if the search found no proof.
     """
 
     key: str
@@ -102,7 +109,10 @@ def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> W
 def _witness_operation(
     nearby: Sequence[Operation], at: int, culprit: bool, violation: KeyViolation, checker: BudgetedChecker
 ) -> WitnessOperation:
-    """Describe operation `at`, with the values that it could have observed."""
+    """Describe `nearby[at]`, with the values that it could have observed.
+
+    `nearby` is the history from shortly before the witness up to the violation, including operations not shown.
+    """
     operation = nearby[at]
     returned_at = None if operation.completed_at == NEVER or operation.outcome == "info" else operation.completed_at
     is_observer = operation.f in ("read", "cas") and operation.outcome == "ok"
@@ -130,7 +140,7 @@ def _witness_operation(
 
 
 def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: Operation) -> list[Operation] | None:
-    """Return a small non-linearizable set of operations, or None if the budget ran out."""
+    """Return a small non-linearizable set of operations, or None if no excerpt gives one within the budget."""
     at = next(index for index, o in enumerate(history) if o is culprit)
     if not violation.grows and culprit.outcome == "ok":
         excerpt = prove_stale_read(history, at, violation.starts)
@@ -147,7 +157,7 @@ def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: 
 
 
 def _last_operations(history: Sequence[Operation], culprit: Operation) -> list[Operation]:
-    """Return the culprit and its predecessors, as a fallback when there is no proof."""
+    """Return the culprit and the last `_EARLIER_SHOWN` operations that returned before it was invoked."""
     earlier = [o for o in history if o.constrains and o.returned_at < culprit.invoked_at][-_EARLIER_SHOWN:]
     return [*earlier, culprit]
 
@@ -182,7 +192,10 @@ def _value_before(
     violation: KeyViolation,
     checker: BudgetedChecker,
 ) -> State:
-    """Return a value that the key could hold before the witness, preferring one that the witness observes."""
+    """Return a value that the key could hold before `nearby[first]`, the first operation in `shown`.
+
+    A value that an operation in `shown` observes is preferred.
+    """
     wanted = [observed_value(o) for o in shown if o.f in ("read", "cas")]
     if first == 0:
         return _initial_value([value for value in wanted if value in violation.starts], shown, violation, checker)
@@ -218,7 +231,7 @@ def _last_seen(earlier: Sequence[Operation]) -> State:
 def _find_possible_values(
     nearby: Sequence[Operation], at: int, violation: KeyViolation, checker: BudgetedChecker
 ) -> tuple[tuple[State, ...], bool]:
-    """Return the values that operation `at` could have observed, and whether the list is incomplete."""
+    """Return the values that `nearby[at]` could have observed, and whether the list is incomplete."""
     operation = nearby[at]
     excerpt = build_excerpt(
         history_prefix(nearby, operation.returned_at), at - _SURROUNDING_OPERATIONS, violation.starts
@@ -235,7 +248,10 @@ def _find_possible_values(
 def _observable_values(
     values: Iterable[State], others: Sequence[Operation], probe: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterator[State]:
-    """Yield the `values` that `probe` could observe among `others`. Raise `SearchLimitExceeded` if undecided."""
+    """Yield the `values` that `probe` could observe among `others`. Raise `SearchLimitExceeded` if undecided.
+
+    `probe` is a scratch copy of a read or CAS. It is modified to observe each value in turn.
+    """
     for value in values:
         if probe.f == "read":
             probe.value = value

@@ -2,6 +2,9 @@
 
 The workload writes two kinds of keys: *hot keys*, which all clients share, and *slots*, each with a single writer and
 an increasing value. A write was lost if a slot holds less than its last acknowledged value.
+
+The hot keys are read so that their histories end with a read. The linearizability checker can then detect the loss of a
+final write, which no other client would observe.
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ class Auditor(Client):
         super().__init__(world, 0, 10 * MS)
         self._remaining_reads: list[Operation] = [
             *(Get(key) for key in world.checker.recent_keys),
-            Scan(SLOT_PREFIX, SLOTS * 64),
+            Scan(SLOT_PREFIX, SLOTS * 64),  # the scan limit: the slots of 64 clients
         ]
         self.finished = False
 

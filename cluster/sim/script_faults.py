@@ -29,7 +29,13 @@ BeforeHealing = Callable[[Sequence[int], bool], None]
 def execute_immediate(
     world: World, command: model.Command, roster: Roster, client_name: str, before_healing: BeforeHealing
 ) -> CommandResult:
-    """Execute a command and return its result. Raise `UsageError` if it is rejected or would have no effect."""
+    """Execute a command and return its result. Raise `UsageError` if it is rejected or would have no effect.
+
+    Args:
+        roster: The current node states, against which targets such as `leader` are resolved.
+        client_name: The owner of any fault or tuning that the command starts. `undo` reverts only this owner's changes.
+        before_healing: Called before `heal` or `undo` ends any faults.
+    """
     match command:
         case model.Heal():
             heal = command.resolved(roster)
@@ -64,6 +70,7 @@ def execute_immediate(
 
 
 def _end_leases(world: World, leases: tuple[Lease, ...], why: str) -> CommandResult:
+    """End the faults in `leases`. A lease is the record of one active fault."""
     for lease in leases:
         world.end_lease(lease.id, why)
     return CommandResult(CommandOutcome.DONE, describe_ended(leases))

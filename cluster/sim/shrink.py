@@ -1,4 +1,7 @@
-"""Minimizes a failing run: first the number of faults, then the number of steps.
+"""Minimizes a failing simulated run, so that its repro is short enough to debug.
+
+The search reruns *candidates*: variants of the setup with fewer steps, fewer faults, a uniform network or fewer
+clients. One run is smaller than another if it has fewer faults, or as many faults and an earlier violation.
 
 Invariants:
 - The result violates the same invariant. A different violation found during the search is another bug, and is ignored.
@@ -68,11 +71,15 @@ def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:
 
 
 def _size(outcome: Outcome) -> tuple[int, int]:
+    """Return the key by which runs are compared: the number of faults, then the step of the violation."""
     return len(outcome.schedule), outcome.at_step
 
 
 def _fewer_steps(search: _Search) -> None:
-    """End the fault phase at the violation. If the violation appears during recovery, try to halve the phase."""
+    """Cut `Setup.steps`, the length of the phase with faults, to end at the violation.
+
+    If the violation appears only after that phase, when all faults are healed, halve the phase while it still appears.
+    """
     steps = min(search.best.setup.steps, search.best.at_step)
     if steps < search.best.setup.steps:
         search.keep_if_smaller(search.setup(steps=steps))
@@ -104,11 +111,13 @@ def _fewer_faults(search: _Search) -> None:
 
 
 def _without_each(schedule: tuple[str, ...], size: int) -> Iterator[tuple[str, ...]]:
+    """Yield the schedule once for each chunk of `size` faults, with that chunk removed."""
     for start in range(0, len(schedule), size):
         yield schedule[:start] + schedule[start + size :]
 
 
 def _uniform_environment(search: _Search) -> None:
+    """Try a fast, uniform network and fast disks instead of random ones (`Setup.calm`)."""
     if not search.best.setup.calm:
         search.keep_if_smaller(search.setup(calm=True))
 

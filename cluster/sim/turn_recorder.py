@@ -2,6 +2,7 @@
 
 A *turn* is one node's handling of one input. A *step* is one event of the simulation, and can contain several turns.
 A trace *record* is a turn, a lost message, or an event outside the nodes such as a fault.
+Each scheduled event has a sequence `number` (`World.order`). The number of a delivery is also the id of its message.
 
 Invariants:
 - Recording does not change the run.
@@ -53,7 +54,7 @@ class _RecordedNode:
 
 
 class TurnRecorder:
-    """Passes each completed record to the `on_record` callback.
+    """Assembles trace records from the simulator's calls, and passes each completed record to `on_record`.
 
     The run calls `begin_step` and `flush`. The world, hosts and links call the other methods.
     """
@@ -79,7 +80,10 @@ class TurnRecorder:
         self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
     def begin_step(self, step: int, number: int, now: Micros) -> None:
-        """Start a step for the scheduled event `number`. 0 means an override or the start of recovery."""
+        """Start step `step`, which runs the scheduled event `number` at time `now`.
+
+        `number` is 0 for the work just before a step: applying a debugger override, or healing all faults.
+        """
         self.flush()
         if number:
             self.times.append(now)
@@ -88,7 +92,7 @@ class TurnRecorder:
         self._now = now
 
     def end_run(self) -> None:
-        """Give the last step a time if the run ended while preparing it: in an override, or in healing faults."""
+        """Record a time for the last step if the run ended in the work before it (see `begin_step`)."""
         if self._step == len(self.times):
             self.times.append(self._now)
 
@@ -173,6 +177,7 @@ class TurnRecorder:
         queued.clear()
 
     def add_event(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged) -> None:
+        """Record an event outside the nodes: a fault, a change of check status or a change of process state."""
         previous_state = ""
         if isinstance(event, ProcessChanged):
             previous_state = self._process_states.get(event.node, "")
@@ -182,6 +187,7 @@ class TurnRecorder:
     # ---- links --------------------------------------------------------------------------------------------------
 
     def message_sent(self, link: Link, message: RaftMessage | GossipMessage, number: int) -> None:
+        """Add a message with the id `number` to the current turn, and track it until it is handled or lost."""
         kind = self._in_flight[number] = message_kind(
             message, beat=link.source.handling_heartbeat or not getattr(message, "entries", True)
         )
@@ -200,6 +206,6 @@ class TurnRecorder:
         )
 
     def message_lost(self, number: int, where: str, why: str, fault: int) -> None:
-        """Record a loss. The arguments are the fields of `LostMessage`."""
+        """Record the loss of message `number`. The other arguments are the `LostMessage` fields of the same names."""
         del self._in_flight[number]
         self._records_after_turn.append(LostMessage(number, self._step, self._now, where, why, fault))

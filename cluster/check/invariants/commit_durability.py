@@ -1,7 +1,12 @@
 """Commit durability (Raft §5.3, §5.4): no node overwrites an entry that was applied, or that it knew was committed.
 
-Overwriting a deposed leader's entries below the cluster's commit index is normal. Entries are therefore identified by
-index and term: `NodeState.log` gives the term of the entry that a node held, and `AppliedMark` that of the applied one.
+A node overwrites entries when it truncates its log (`LogTruncated`). That is a violation in three cases:
+- The node has applied the entry, or has reported it as committed.
+- The node reported the entry as committed before its last restart.
+- Another node has applied the entry, as reported by an `AppliedMark` event.
+
+The last two cases compare the entry's term as well as its index. A node may hold a deposed leader's entry at an index
+where the cluster committed a different one, and overwriting that entry is correct.
 
 This monitor also runs the startup check in `committed_at_start`.
 """

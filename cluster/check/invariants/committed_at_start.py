@@ -1,8 +1,11 @@
 """Checks once, at lab startup, that the recovered logs still contain every committed entry.
 
-A node cannot detect that its log was emptied or truncated at a record boundary. But each log records a commit index,
-and a committed entry was durable on a majority. If all logs are damaged alike, `LabOpened.committed` still has the
-commit index of the previous lab that used these disks.
+A node cannot detect that its own log was emptied, or truncated at a record boundary. This check therefore compares the
+logs of all nodes. A committed entry was durable on a majority, so it is a violation if a majority now lacks it.
+
+The entry to look for is the newest one that any log records as committed. Because all logs may be damaged alike, the
+check also uses `LabOpened.committed`: the commit index of the previous lab that used these disks.
+`commit_durability` runs this check and reports its result.
 
 Invariants:
 - A log certainly lacks an entry if it is less up to date (Raft §5.4.1): an older last term, or the same term and a
@@ -62,6 +65,10 @@ class CommittedAtStart:
 
 
 def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int, int]) -> MissingEntries | None:
+    """Return evidence if a quorum of the started nodes lacks the newest committed entry, otherwise None.
+
+    `before` is the (term, index) of the newest entry that the previous lab knew to be committed.
+    """
     newest = max(ready, key=lambda event: event.committed, default=None)
     if newest is None or newest.group is None:
         return None

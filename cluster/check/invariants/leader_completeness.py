@@ -10,6 +10,11 @@ from cluster.telemetry.events import LeaderCommit, NodeState
 
 
 class LeaderCompleteness(Monitor):
+    """Checks each leader's log for one entry: the highest that was committed in an earlier term.
+
+    By log matching (see `log_matching`), a log that has this entry also has all entries before it.
+    """
+
     name = "leader completeness"
     reads_only_leaders = True
 

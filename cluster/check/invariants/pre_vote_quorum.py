@@ -2,9 +2,11 @@
 
 Otherwise a partitioned node keeps raising its term and deposes a healthy leader when it reconnects.
 
-Reports from different nodes can be delayed arbitrarily, but each node's reports arrive in order. An election is
-therefore checked once the voters have reported a later time. A voter that died recently may have granted a pre-vote
-without reporting it, and counts in the candidate's favour.
+The monitor counts the pre-votes that voters report, and must allow for late or lost reports:
+- Each node's reports arrive in order, but can be delayed. An election that lacks pre-votes is a violation only once
+  enough voters have reported a time after the election, or are down, to rule out a majority.
+- A voter that exited may have granted a pre-vote without reporting it (see `UNREPORTED_US`). If such voters could
+  complete the majority, the election is skipped.
 """
 
 from __future__ import annotations
@@ -23,6 +25,8 @@ UNREPORTED_US: Micros = SECOND
 
 
 class PreVoteQuorum(Monitor):
+    """Checks each election against the reported pre-votes. Elections for a leadership transfer are exempt."""
+
     name = "terms begin with leave"
 
     def __init__(self) -> None:

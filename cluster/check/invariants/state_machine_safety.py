@@ -1,7 +1,8 @@
 """State-machine safety (Raft §5.4.3): all nodes apply the same entries up to any index.
 
-At the same indexes, every node reports an `AppliedMark` with a chained digest of its applied entries. Marks for the
-same index must have the same digest.
+Every node reports an `AppliedMark` at fixed index intervals (`cluster.core.kv.store.MARK_EVERY`). A mark holds the term
+of the entry at that index, and a *digest*: a checksum of all entries applied up to it. All marks for one index must
+have the same term and the same digest.
 """
 
 from __future__ import annotations

@@ -16,7 +16,10 @@ _data = attrgetter("data")
 
 
 class SnapshotTrigger:
-    """Counts the entries and bytes applied since the latest snapshot, and sets `due` when another is needed."""
+    """Counts the entries and bytes applied since the latest snapshot, and sets `due` when another is needed.
+
+    `every` is the minimum number of entries between snapshots. `snapshot` is the one recovered from disk, if any.
+    """
 
     __slots__ = ("_bytes", "_every", "_index", "_size_bytes", "due")
 

@@ -1,6 +1,9 @@
 """Records of Raft operations in progress: disk writes, held messages, reads, snapshot and leadership transfers.
 
 `WriteTracker`, `ReadIndexQueue`, `Progress` and `RaftState` own and interpret these records.
+
+A message that depends on a log entry waits in two stages. During a Raft step it is a `DeferredMessage`, which names the
+entry's index. If that index is not durable when the step ends, it becomes a `HeldMessage`, which names the disk write.
 """
 
 from __future__ import annotations
@@ -12,7 +15,13 @@ from cluster.core.types import SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_MAX, Micros
 
 
 class PendingWrite(msgspec.Struct, gc=False):
-    """A disk write (`Persist`) in flight, numbered `token`. Once it completes, the log is durable up to `covers`."""
+    """A disk write (`Persist`) in flight.
+
+    Attributes:
+        token: The number that identifies the write.
+        since_us: The time at which the write was submitted.
+        covers: The log index up to which the log is durable once the write completes.
+    """
 
     token: int
     since_us: Micros
@@ -93,7 +102,12 @@ class IncomingSnapshot(msgspec.Struct):
 
 
 class LeadershipTransfer(msgspec.Struct):
-    """A leadership transfer in progress (thesis §3.10). `told` is set once `TimeoutNow` has been sent to the target."""
+    """A leadership transfer in progress (thesis §3.10).
+
+    Attributes:
+        until_us: The time at which the leader aborts the transfer.
+        told: Whether `TimeoutNow` has been sent to the target.
+    """
 
     target: NodeId
     until_us: Micros

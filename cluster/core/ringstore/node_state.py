@@ -123,7 +123,16 @@ def leaf_of(key: str) -> int:
 
 
 class NodeState:
-    """The shared state of one node. `generation` is its generation number, which keeps ids unique across restarts."""
+    """The shared state of one node. `generation` increases on every restart, which keeps `next_id` unique.
+
+    Attributes:
+        stamps: The source of write timestamps.
+        dead: The suspected nodes, each with the time at which it was marked down.
+        now: The monotonic time of the current step.
+        wall: The wall clock time of the current step.
+        effects: The effects that the current step will return.
+        to_self: The messages that this node has sent to itself and not handled yet.
+    """
 
     def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, rng: Rng, generation: int) -> None:
         self.node = node
@@ -146,6 +155,7 @@ class NodeState:
 
     @property
     def due_us(self) -> Micros:
+        """The time at which the next timer fires, or `NEVER_US` if there is none."""
         return self._timers[0][0] if self._timers else NEVER_US
 
     def call_later(self, after_us: Micros, callback: Callable[..., None], *arguments: Any) -> None:
@@ -158,6 +168,7 @@ class NodeState:
             callback(*arguments)
 
     def next_id(self) -> int:
+        """Return a new id for a request, a disk write or a timer."""
         self._ids += 1
         return self._ids
 
@@ -205,7 +216,7 @@ class NodeState:
         wipe: bool = False,
         ring: tuple[tuple[NodeId, Member], ...] = (),
     ) -> None:
-        """Emit a `Persist` effect, and call `callback` once it is durable."""
+        """Emit a `Persist` effect with the keyword arguments as its fields, and call `callback` once it is durable."""
         write = Persist(self.next_id(), rows, hints, done, purged, removed, wipe, ring)
         self._persisting[write.token] = (write, callback)
         self.effects.append(write)

@@ -1,16 +1,26 @@
 """Ring changes in the ring store: removing a node, and rejoining after a removal.
 
 A node's *ring entry* holds its status and its *epoch*, which increases with each rejoin (see `ring`). To *stream* a
-token range is to copy its rows from the current replicas.
+token range is to copy its rows from the current replicas. The *first live member* is the first active node, in the
+order of the ring's entries, that is not suspected; it alone decides and completes a removal.
+
+A removal:
+1. The node's status becomes REMOVING.
+2. Each node that gains ranges from the removal streams them, and announces that in gossip.
+3. The first live member sets the status to LEFT.
+
+A rejoin:
+1. Peers reject the removed node's requests and send it its ring entry. The node stops serving.
+2. Once its status is LEFT, the node wipes its data, because rows older than the tombstone lifetime could resurrect
+   deleted data.
+3. The node enters a new epoch as JOINING, streams its ranges, and becomes FILLED and then NORMAL.
 
 Invariants:
-- Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled. A removal is decided by a
-  node that sees a live majority, and is persisted before it is announced.
+- Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled.
+- A removal is decided by a node that sees a live majority, and is persisted before it is announced.
 - Ring changes run one at a time. Two concurrent changes could remove both replicas that acknowledged a quorum write.
 - Nodes that gain ranges from a removal receive writes immediately, but serve reads only after all of them have streamed
   those ranges. If one of them is down, the removal waits for it.
-- Requests from a removed node are rejected with its ring entry. It stops serving, wipes its data, rejoins in a new
-  epoch and streams its ranges. Keeping rows beyond the tombstone lifetime could resurrect deleted data.
 
 Limitation: gossip is not consensus. If two nodes remove each other before either removal has spread, two views of the
 ring remain and neither removal completes. Ruling this out requires deciding ring changes through a consensus log.
@@ -35,7 +45,7 @@ REMOVAL_DELAY_US: Micros = 150 * MS
 
 # Time allowed for a ring change to reach every live coordinator.
 SETTLE_US: Micros = 300 * MS
-# Gossip keys.
+# Gossip keys. The *author* of a key is the node that publishes it.
 RING_KEY = "ring"  # the author's own ring entry
 REMOVAL_KEY = "gone"  # "gone/<node>": that node is being removed or has left
 STREAMED_KEY = "got"  # "got/<node>": the author has streamed the ranges that it gains from that removal
