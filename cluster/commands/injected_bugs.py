@@ -24,6 +24,7 @@ class InjectedBug(msgspec.Struct, frozen=True):
     needs: tuple[tuple[str, str], ...] = ()
 
 
+# Commands that leave the leader and one follower on their own side of a partition: a minority of five voters.
 _CUT_OFF_LEADER = ("partition leader,followers.1 | rest for 3s",)
 INJECTED_BUGS = {
     "ack_before_fsync": InjectedBug("acknowledges writes before fsync", ("disk all hang", "crash all", "heal")),

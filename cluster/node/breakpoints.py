@@ -1,7 +1,11 @@
-"""Debugger breakpoints, which stop a node before it handles a matching message or right after a matching input.
+"""Stops a live node at the debugger's breakpoints.
 
-`BreakpointInbox` wraps the node's input queue (`Inbox`), so a node without breakpoints has no overhead. A *step* here
-is one batch of inputs that the driver handles. The recorder's `recent_steps` differ: each is one handled input.
+A breakpoint is a pattern that matches in one of two ways:
+- It matches an incoming message. The node stops before it handles that message.
+- It matches a *turn* (the handling of one input), such as one that changes the node's role. The node stops after it.
+
+The node's driver takes its inputs from an `Inbox`, one batch per *step*. To check breakpoints, the driver wraps the
+inbox in a `BreakpointInbox`, so a node without breakpoints has no overhead.
 
 Invariants:
 - A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.
@@ -77,13 +81,14 @@ class BreakpointInbox:
             raise self._stop(())
 
     def resume(self, *, lose: bool) -> None:
-        """Resume. `lose` drops the message at which the node stopped."""
+        """Let the node continue. With `lose`, drop the message at which it stopped instead of handling it."""
         self.is_stopped = False
         self._drop_on_resume = lose and self._stopped_before is not None
 
     def _stop(
         self, unhandled: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
     ) -> BreakpointHit:
+        """Requeue `unhandled` and return the exception to raise. `before` is the matching message, if there is one."""
         self.inbox.put_back(unhandled)
         self.is_stopped = True
         caught = BreakpointReached(self._recorder.replica.node, self.version)
@@ -97,6 +102,7 @@ class BreakpointInbox:
         return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
 
     def _matches_recent_step(self) -> bool:
+        """Return whether a breakpoint matches a turn since the previous call. The recorder calls turns "steps"."""
         steps = self._recorder.recent_steps or []
         self._recorder.recent_steps = []
         leader = self._recorder.replica.leader_hint

@@ -1,13 +1,11 @@
-"""Records a node's steps and dropped messages for the debugger.
+"""Records the debugger's trace on a live node: the inputs that the node handles, and the messages that it drops.
 
-The recorder wraps the replica, so a node that is not recording has no overhead.
+`StepRecorder` wraps the node's `Replica` (its protocol state machines), so recording costs nothing while it is off.
+In this module, a *step* is the handling of one input: one call of `Replica.handle`. The debugger calls that a turn.
 
-Here a *step* is one call of `Replica.handle`, which the debugger calls a turn. The recorder buffers one *report* per
-step (`Note`) and per dropped message (`LossReport`), and sends them to the supervisor in batches. While breakpoints are
-set, it also keeps recent steps as `Turn` objects to match them against.
-
-Each step has two timestamps: the machine clock (`true_us`), and the node's own clock (`now`), which includes injected
-skew and drift.
+The recorder buffers one *report* per step or dropped message, and sends the reports to the supervisor in batches.
+`cluster.telemetry.turn_reports` defines their format. While breakpoints are set, the recorder also keeps the latest
+steps in `recent_steps`, where `BreakpointInbox` checks them.
 
 Invariant: a step is reported before its messages are sent, so the report survives a kill right after the send.
 """
@@ -39,7 +37,11 @@ class StepRecorder:
     def __init__(
         self, replica: Replica, transport: Transport, sink: ReportSink, now: Micros, first_step_kind: str
     ) -> None:
-        """Record the initial state. `first_step_kind` is `START` for a new process and `RECORD` for a running one."""
+        """Record the initial state. `first_step_kind` is `START` for a new process and `RECORD` for a running one.
+
+        `now` is the node's own time, which includes injected skew and drift. Each step records both that time and the
+        machine's time.
+        """
         self.replica = replica
         self.transport = transport
         self._send_reports = sink
@@ -56,7 +58,7 @@ class StepRecorder:
         return getattr(self.replica, name)
 
     def handle(self, input: ReplicaInput, now: Micros) -> list[Effect]:
-        """Call `Replica.handle` and record the step."""
+        """Call `Replica.handle` and record the step, unless it was a timer tick that changed nothing."""
         at_us = true_us()
         effects = self.replica.handle(input, now)
         fields = read_fields(self.replica)
@@ -93,13 +95,13 @@ class StepRecorder:
         )
 
     def record_drop(self, sender: NodeId, receiver: NodeId, message: Any, reason: str, fault_id: int) -> None:
-        """Record a message that the fault shim dropped."""
+        """Record a message that a fault or the debugger dropped. `fault_id` is 0 if no fault is responsible."""
         where = "sender" if sender == self.replica.node else "receiver"
         decoded = wire.decode_sent_message(message) if isinstance(message, bytes) else message
         self._add(LossReport(true_us(), sender, receiver, where, reason, fault_id, decoded))
 
     def record_duplicate(self, receiver: NodeId, data: bytes) -> None:
-        """Add a message that the fault shim duplicated to the step that sent it."""
+        """Add a second copy of a message, which a fault duplicated, to the buffered step that sent it."""
         copy = (receiver, wire.decode_sent_message(data))
         for report in reversed(self._pending_reports):
             if isinstance(report, tuple) and copy in (sent := report[SENT]):

@@ -1,9 +1,16 @@
-"""The debugger for a live cluster. The lab is frozen between commands, and runs until a breakpoint or a time limit.
+"""Executes debugger commands, such as `break` and `continue`, on a running lab instead of a simulation.
+
+The lab is frozen between commands. A command that advances it resumes the lab until a breakpoint is hit or a time
+limit passes. Meanwhile the nodes report the inputs that they handle and the messages that they send. These reports
+form the *trace*, which commands such as `why` inspect.
+
+A *pattern* describes the events to stop at, such as a `VoteResponse` message. A message is *held* while its receiver
+is stopped at a breakpoint just before handling it.
 
 Invariants:
 - No time passes while the lab is frozen, so inspecting it causes no election, suspicion or timeout.
 - A live cluster cannot go back or branch. Its past is available only in the trace.
-- A node stops exactly before the matching message. What other nodes do before the freeze reaches them is traced.
+- A node stops exactly before the matching message. Other nodes run until the freeze reaches them, and are traced.
 """
 
 from __future__ import annotations
@@ -49,7 +56,13 @@ CANNOT_DELAY_TEXT: Final = (
 class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute(line)`.
 
-    `for_us` is the longest time for which a command lets the cluster run if nothing stops it.
+    Args:
+        write: Writes the output file of a command that saves one.
+        for_us: The longest time for which a command lets the cluster run if nothing stops it.
+
+    Attributes:
+        view: The current state of the lab.
+        lost: Why the connection to the lab ended, or "" while it is open.
     """
 
     def __init__(self, session: LiveSession, write: WriteFile, for_us: Micros) -> None:
@@ -194,9 +207,11 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self.answer(text)
 
     def unsupported_reason(self, request: debug_commands.DebuggerCommand) -> str:
+        """Return the error message for a command that a live cluster cannot execute."""
         return CANNOT_DELAY_TEXT if isinstance(request, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
 
     async def _go_to(self, request: debug_commands.GoTo) -> Answer:
+        """Run the lab until a pattern matches, a later time is reached or an invariant is violated."""
         position = request.position
         if position.pattern is not None:
             self._check_nodes(position.pattern.nodes)
@@ -227,6 +242,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self._describe_stop(start_step, (*self._breakpoints, pattern))
 
     async def _step_forward(self, request: debug_commands.Move) -> Answer:
+        """Run the lab to the next message, once for each requested step."""
         if request.steps < 0:
             raise UsageError(CANNOT_GO_BACK_TEXT)
         answer = self._answer_with("cluster frozen")
@@ -270,6 +286,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
 
     async def _break(self, request: debug_commands.Break) -> Answer:
+        """Add a breakpoint or clear all of them, if requested, and list the breakpoints."""
         if request.pattern is not None:
             if not can_break_on(request.pattern):
                 raise UsageError(
@@ -289,6 +306,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._session.set_breakpoints(tuple([pattern.text for pattern in patterns]))
 
     async def _drop(self, request: debug_commands.Drop) -> Answer:
+        """Mark a held message, by default the first, to be dropped when the lab resumes."""
         number = request.message or next(iter(self.held), 0)
         delivery = self.run.find_message(number)
         if number not in self.held or delivery is None:
@@ -300,6 +318,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return self._answer_with(f"m{number} will be dropped when the cluster resumes")
 
     async def _run_lab_command(self, request: debug_commands.LabCommand) -> Answer:
+        """Run an operator command such as `crash n1`. Resume the lab meanwhile if the command needs running nodes."""
         command = request.command
         if isinstance(command, _FREEZE_COMMANDS):
             raise UsageError("the debugger freezes and resumes the cluster itself; use 'continue' or 'to PATTERN'")
@@ -337,7 +356,10 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 async def open_live_debugger(
     spec: LabSpec, write: WriteFile, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
 ) -> AsyncIterator[LiveDebugger]:
-    """Start a lab and yield its debugger; stop the lab on exit. Errors of `LiveSession.open` and `ready` propagate."""
+    """Start a lab, yield a debugger of the class `kind` for it, and stop the lab on exit.
+
+    Errors of `LiveSession.open` and `LiveDebugger.ready` propagate.
+    """
     session = await LiveSession.open(spec, "debugger")
     try:
         async with asyncio.TaskGroup() as tasks:

@@ -44,7 +44,15 @@ _SCANS_MAX = 8
 
 
 class Frame(msgspec.Struct, frozen=True):
-    """The index entry of an event frame. `until_us` is the latest timestamp in it or in any earlier frame."""
+    """The index entry of a frame of events.
+
+    Attributes:
+        offset: The frame's position in the file, in bytes.
+        length: The size of its body, in bytes.
+        first_event: The number of its first event within the recording, counted from 0.
+        events: How many events it holds.
+        until_us: The latest timestamp in this frame or in any earlier one.
+    """
 
     offset: int
     length: int
@@ -60,8 +68,8 @@ class _Index:
         self.offset = offset
         self.excluded_offsets = excluded_offsets
         self.frames: list[Frame] = []
-        self.histories: list[int] = []
-        self.turns: list[int] = []
+        self.histories: list[int] = []  # the offsets of client history frames
+        self.turns: list[int] = []  # the offsets of the debugger's trace frames
         self.chapter_events: list[int] = []  # the numbers of the events from which chapters are built
         self._is_chapter_event = ChapterEventFilter()
         self.damaged = 0
@@ -74,9 +82,10 @@ class _Index:
         self._events = 0
 
     def add_frame(self, content: FrameContent | None, after: int, *, may_hold_history: bool) -> None:
-        """Index the frame from `offset` to `after`.
+        """Index the frame that starts at `self.offset` and ends at the offset `after`.
 
-        `content` is None if the frame is unreadable. With `may_hold_history`, client history may be lost with it.
+        `content` is None if the frame is unreadable. `may_hold_history` is false if such a frame is known to hold only
+        events, so that skipping it leaves no gap in the client history.
         """
         batch = () if content is None else content.events
         known = nodes_if_plausible(batch, self._known, whole=not self.damaged)

@@ -1,14 +1,20 @@
 """Runs the checkers on a live lab: feeds them client histories and telemetry, and emits each check's status.
 
-A *history line* records the invocation or the completion of one client operation.
+There are three kinds of checks:
+- `linearizable` checks the client history. A *history line* is the invocation or the completion of one operation.
+- The invariant monitors check protocol invariants, such as one leader per term, mostly from the nodes' events.
+- `acked` checks that no acknowledged write was lost. The clients read their writes back for it.
+
+A check's status is `ok`, `violated` or `unknown`, with a line of *evidence* that explains it.
 
 Invariants:
 - Safety is checked from client histories and the invariant monitors, never from a node's own assessment.
 - History lines are sorted by timestamp before they are checked. Sockets are read in any order, and an effect must
   not be seen before its cause.
 - A check that cannot be decided is `unknown`, with a reason. Discarding state never turns it back to `ok`.
-- Memory is bounded. Clients regularly move on to new keys. Once an old key is out of use, its history is checked to the
-  end, including operations with an unknown outcome, and discarded. A later operation on it makes the check `unknown`.
+- Memory is bounded. Clients regularly move on to new keys, and the history of a key that is out of use is discarded.
+- Before a key's history is discarded, it is checked to the end, including operations with an unknown outcome. A later
+  operation on that key makes `linearizable` unknown.
 """
 
 from __future__ import annotations
@@ -42,7 +48,16 @@ Publish = Callable[[Event], None]
 
 
 class LiveCheckers:
-    """The linearizability, invariant and acknowledged-write checks of a lab. Call `tick` a few times per second."""
+    """The checks of one lab, and its operation counters. Call `tick` a few times per second.
+
+    Args:
+        publish: Emits an event, such as a changed status.
+        record_line: Saves a history line to the lab's output files.
+        clock: Converts timestamps to lab time, so that a freeze does not count as unavailability.
+
+    Attributes:
+        rate: The workload's target in operations per second, which is only reported.
+    """
 
     def __init__(
         self, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock | None = None
@@ -253,7 +268,7 @@ def _lost_writes_detail(counts: list[AckedCountResult]) -> ViolationDetail:
 
 
 def _is_key_abandoned(key: str, now: Micros) -> bool:
-    """Return whether `key` was retired so long ago that only a stalled client could still be using it."""
+    """Return whether clients stopped choosing `key` so long ago that only a stalled client could still be using it."""
     retired_us = hot_key_unused_from(key)
     return retired_us is not None and retired_us + _KEY_IDLE_US <= now
 

@@ -74,6 +74,7 @@ class FaultInjector:
         self._event_hub.emit(FaultEnded(now_us(), lease.id, why, lease.residue))
 
     def end_and_reconcile(self, leases: tuple[Lease, ...], why: str) -> None:
+        """End the leases and apply the result. If no lease remains, call `on_healed`."""
         for lease in leases:
             self.end(lease, why)
         self.reconcile(because=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {why}")
@@ -81,7 +82,10 @@ class FaultInjector:
             self._on_healed()
 
     def release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
-        """Remove nodes from all leases of one kind, and end the leases that become empty. The caller reconciles."""
+        """End the pauses or crashes (`kind`) of these nodes only. A lease ends once it has no targets left.
+
+        The caller must then call `reconcile`.
+        """
         ended, narrowed = self._leases.release(kind, nodes)
         for lease in ended:
             self.end(lease, why)

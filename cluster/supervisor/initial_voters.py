@@ -1,7 +1,13 @@
 """Infers the initial voters of a data directory from its logs, for older releases that did not record them.
 
+A lab needs the voters with which its cluster was first started, because they define the quorum until the first
+membership change. The first of these sources that exists is used:
+1. The voters in the newest snapshot.
+2. The voters before the earliest membership change in any log.
+3. The nodes from n1 up to the last one that has stored a term.
+
 Invariants:
-- The initial voters are a prefix of the lab's nodes: n1, n2, and so on.
+- A new lab's initial voters are a prefix of its nodes: n1, n2, and so on.
 - Unreadable data is ignored here, because its node reports the damage. Records before the damage still count.
   Otherwise an initial voter with a truncated log would be permanently mistaken for a node that joined later.
 """
@@ -56,9 +62,10 @@ def _membership_changes(log: wal.Replay) -> Iterator[tuple[int, Membership]]:
 
 
 def _voters_before_change(first: Membership, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
-    """Return the voters before the first membership change.
+    """Return the voters before the first membership change, given `first`, the membership that it produced.
 
-    A joining node starts as a learner, and a single node is removed in one step, without joint consensus.
+    A change by joint consensus lists the previous voters as `outgoing`. Any other change either added a learner or
+    removed one node, so the previous voters are inferred as a prefix of `nodes`.
     """
     if first.outgoing:
         return tuple(node for node in first.outgoing if node in nodes)

@@ -31,7 +31,10 @@ _WRITES_POLL_US: Micros = 20 * MS
 
 
 async def repeat(lease: Lease, leases: LeaseTable, clock: LabClock, submit: Callable[[str, int, str], None]) -> None:
-    """Submit the command of an `every` for as long as its lease is active."""
+    """Submit the command of an `every` at its interval, until its lease ends.
+
+    `submit` takes a client name, a request number and the command line.
+    """
     assert isinstance(lease.command, Every), "nothing else repeats"
     text = lease.command.command.canonical()
     every_us = lease.command.every_us
@@ -55,7 +58,8 @@ class Expectations:
     def start(self, expect: Expect, roster: Roster, repetition: str) -> Awaitable[CommandResult]:
         """Start checking now, and return an awaitable for the result.
 
-        `repetition` is the name under which an `every` submitted this command, or "" if it is not repeated.
+        `roster` resolves the command's targets to nodes. If an `every` submitted the command, `repetition` is the
+        client name that it used; otherwise it is "".
         """
         expectation = _OpenExpectation(self._event_hub, expect, roster, repetition)
         self._open.append(expectation)
@@ -124,7 +128,10 @@ class _OpenExpectation:
         )
 
     async def _wait_for_writes(self) -> None:
-        """Poll `expect writes`, only up to the time when all sockets were read, so that unread writes are not a gap."""
+        """Poll until `expect writes` is decided or its window ends.
+
+        Evaluate it only up to the time when all sockets were read, so that unread writes do not look like an outage.
+        """
         while True:
             read_us = await all_sockets_read()
             left_us = self.check.deadline_us - read_us

@@ -51,7 +51,10 @@ def nodes_if_plausible(
 
 
 def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozenset[int]:
-    """Return the indexes of batches with implausible times. `spans` has each batch's oldest and newest time."""
+    """Return the indexes of the event batches with implausible times. `spans` has each batch's oldest and newest time.
+
+    A time is implausible if it is long before the lab started, or far ahead of both the earlier and the later batches.
+    """
     if len(spans) < 2:
         return frozenset()
     later = [*accumulate((newest_us for _, newest_us in reversed(spans[1:])), max)][::-1]

@@ -1,7 +1,13 @@
-"""Derives codes and fields for events in recordings that were written before those fields existed.
+"""Upgrades events from older releases, by deriving the codes and fields that they lack from their message text.
 
-This is the only module that parses message text, and only recording readers call it. Its patterns are the wording of
-those releases and must not follow later changes to the messages. Unmatched text leaves the event as it is.
+Recording readers call `upgrade_event`. The debugger's trace decoder (`turn_reports`) calls `upgrade_report`, for live
+and recorded traces. An event that already has the fields is returned unchanged.
+
+This is the only module that parses message text. Its patterns are the wording of the older releases, and must not
+follow later changes to the messages. If no pattern matches:
+- A role change or vote keeps `cause=None`.
+- A violation gets a detail that lists only the nodes named in its text.
+- A command's outcome is derived from its `ok` flag.
 """
 
 from __future__ import annotations
@@ -134,6 +140,7 @@ _LOST_WRITES: Final = re.compile(
 
 
 def _upgrade_check(event: e.LightChanged) -> e.LightChanged:
+    """Add the violation details to the status of a violated check, which is stored as `LightChanged`."""
     if event.detail is not None or event.state != "violated":
         return event
     return replace(event, detail=_parse_violation(event.evidence))
@@ -159,6 +166,7 @@ def _parse_values(text: str) -> tuple[str | None, ...]:
 
 # ---- command outcomes ---------------------------------------------------------------------------------------------
 
+# Responses to a command that had nothing to do, because the requested state already held.
 _NEEDLESS_RESPONSE: Final = re.compile(
     rf"nobody was down|no fault touched any of them|no fault is in force|{_NODE} leads already|nothing to change: .*"
 )
@@ -187,6 +195,7 @@ def _upgrade_command(event: e.CommandDone) -> e.CommandDone:
 
 
 def _parse_command_outcome(event: e.CommandDone, verb: str) -> CommandOutcome:
+    """Derive how a command ended. `event.seat` is the client that sent it, and `event.answer` the response text."""
     if event.seat == e.RECORDER and event.text == "record":
         return (
             CommandOutcome.RECORDING_STOPPED

@@ -1,7 +1,10 @@
 """Builds the JSON report of a headless run from the lab's event stream: faults, suspicions, checks and script results.
 
-A headless run is a lab without a dashboard. A *verdict* here is a failure detector's decision to suspect or clear a
-peer.
+A headless run is a lab without a dashboard. Some keys of the report differ from the terms in the documentation:
+- verdicts: a failure detector's decisions to suspect a peer
+- mistakes: injected bugs
+- refused: commands that were rejected, failed or got no response
+- needless: commands whose requested state already held
 
 Invariants:
 - A metric that was not measured is `None`, never zero.
@@ -38,7 +41,7 @@ Entry = dict[str, Any]
 
 
 class _FaultRecord(msgspec.Struct):
-    """The history of one fault. `released_us` has the times at which a partial restart ended it for single nodes."""
+    """One fault's start and end. `released_us` has the end times for nodes that were restarted or resumed earlier."""
 
     began: e.FaultBegan
     ended_us: Micros | None = None
@@ -177,7 +180,10 @@ class Reporter:
             self._rejected.append(entry)
 
     def _record_repetition(self, event: e.CommandDone, entry: Entry) -> None:
-        """Record one execution of an `every`. It is listed under `refused` once, and only if it never succeeded."""
+        """Record one execution of a command that `every` repeats.
+
+        The command is listed under `refused` at most once, and only if none of its executions succeeded.
+        """
         if event.ok:
             self._repetitions[event.seat] = True
             self._rejected_repetitions.pop(event.seat, None)
@@ -185,7 +191,7 @@ class Reporter:
             self._rejected_repetitions.setdefault(event.seat, entry)
 
     def _record_check(self, event: e.LightChanged, before: e.LightChanged | None) -> None:
-        """Record each violation once: a violated check is reported again with every later update."""
+        """Record a violated check. List an invariant's violation only if it differs from `before`, the last status."""
         if event.state != "violated":
             return
         self.violated = True

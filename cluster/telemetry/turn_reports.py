@@ -39,7 +39,8 @@ class TurnReport(msgspec.Struct, frozen=True, gc=False):
         fields: The node's Raft state after the turn, in the order of `turns.FIELDS`, or empty if nothing changed.
         sent: The messages sent, each with its receiver.
         writes: The tokens that identify the disk writes that the turn issued.
-        reports: The protocol events that the turn emitted, and the changes to gossip and failure detector state.
+        reports: The turn's events, as opposed to this report of the whole turn: the protocol events that it emitted,
+            and the changes to gossip and failure detector state.
     """
 
     at_us: Micros
@@ -116,7 +117,7 @@ def turn_note(
     writes: Sequence[int] = (),
     reports: Sequence[TraceReport] = (),
 ) -> Note:
-    """Capture a turn cheaply, for later encoding by `encode_turn_reports`."""
+    """Capture a turn as a plain tuple, for `encode_turn_reports`. The arguments are the fields of `TurnReport`."""
     kind = input if isinstance(input, str) else type(input).__name__
     if not reports:
         return ("t", at_us, now, kind, input, fields, sent, writes, ())
@@ -127,6 +128,7 @@ def turn_note(
 
 
 def encode_turn_reports(notes: Sequence[Note | LossReport]) -> bytes:
+    """Encode captured turns and lost messages as the body of one `TraceBatch`."""
     return _encoder.encode(notes)
 
 

@@ -1,8 +1,10 @@
 """Classifies a failure detector's suspicion as correct or a false positive, and measures its detection latency.
 
-A *verdict* is one node's decision to suspect (convict) or clear a peer. It is compared only with the supervisor's
-ground truth: process states and blocked links. Suspecting a node that cannot reach the observer is correct, even if
-that node is otherwise healthy.
+Here a *verdict* is not the result of a run. It is the decision of one node (the *observer*) to suspect (convict) or
+clear a peer (the *subject*).
+
+A verdict is compared only with the supervisor's ground truth: process states and blocked links. Suspecting a node that
+cannot reach the observer is correct, even if that node is otherwise healthy.
 """
 
 from __future__ import annotations
@@ -54,6 +56,7 @@ def _unreachable_since(view: ClusterView, subject: NodeId, observer: NodeId) -> 
     links = view.plan.links
     if subject not in nodes or observer not in nodes:
         return None
+    # `blamed` holds the IDs of the responsible faults. A link's `lease` is the ID of the fault that blocks it.
     if nodes[subject].side != nodes[observer].side:
         # Halving 50 nodes blocks 1,250 links and causes as many verdicts, so stop at the first link of each fault.
         blamed = {number for number in view.faults if any(link.cut and link.lease == number for link in links)}

@@ -1,5 +1,8 @@
 """An etcd-style distributed lock: a key that is attached to a lease and created only if it does not exist.
 
+The lock is lost when its lease expires. Each acquisition returns a *fencing token*, a number with which storage can
+reject writes from an earlier holder.
+
 Invariants:
 - The fencing token is the key's creation revision. Revisions increase with every write, also across failovers, so a
   later holder always has a higher token.
@@ -15,7 +18,10 @@ from cluster.core.errors import OutcomeUnknown
 class KvLock:
     """Named locks on a `Kv`. `prefix` separates runs that share a server.
 
-    Methods propagate `Refused` and `OutcomeUnknown` from the store, but `acquire` treats an unknown outcome as failure.
+    An owner may hold only one lock at a time, because leases are tracked by owner. `extend` and `release` therefore
+    ignore `name`.
+
+    Methods propagate `Refused` and `OutcomeUnknown` from the store, except as described in `acquire`.
     """
 
     def __init__(self, kv: Kv, prefix: str) -> None:
@@ -24,7 +30,11 @@ class KvLock:
         self._leases: dict[str, int] = {}  # owner -> the lease of its acquisition
 
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
-        """Try once to acquire the lock. Return its fencing token, or None if it was not acquired."""
+        """Try once to acquire the lock. Return its fencing token, or None if it was not acquired.
+
+        Raise `Refused` if the store rejects the initial read or the lease grant. Any other rejection, and any unknown
+        outcome of a write, returns None.
+        """
         if await self.holder(name) is not None:
             return None  # this read is cheap; granting and revoking an unused lease costs two writes
         try:

@@ -24,12 +24,11 @@ from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.core.errors import EnvironmentFailed
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
-PACKAGES = ("redis",)
-# Importing the client takes about 250 ms.
-PRELOADS = ("cluster.backends.redis.client",)
-URLS = REDIS
-CHECK = "cluster.backends.redis.client:check"
-PORTS_EACH = 1
+PACKAGES = ("redis",)  # Python packages that must be installed
+PRELOADS = ("cluster.backends.redis.client",)  # imported once before forking, because the import takes about 250 ms
+URLS = REDIS  # the URL format of an external server
+CHECK = "cluster.backends.redis.client:check"  # the function that verifies an external server
+PORTS_EACH = 1  # ports per server
 
 _PROGRAMS = ("valkey-server", "redis-server")
 _ENTRY = "cluster.backends.redis.embedded:serve"
@@ -68,6 +67,7 @@ class ValkeyGroup(Group):
         self.urls = tuple(server.url for server in servers.values())
 
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
+        """Return a server's launch parameters, without starting it. A replica connects to `urls[0]` if it is given."""
         server = self._servers[name]
         if server.primary and urls:
             server = msgspec.structs.replace(server, primary=urls[0])

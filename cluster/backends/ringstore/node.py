@@ -1,4 +1,6 @@
-"""Drives a `RingStoreNode` state machine with real sockets, timers and storage, one step at a time.
+"""Runs one ring store node: drives its `RingStoreNode` state machine with real sockets, timers and storage.
+
+The node works in *steps*. Socket callbacks only queue their input, and the next step handles all of it.
 
 Invariants:
 - Each step handles, in order: a detected process pause, TCP input (peer messages and client requests), one gossip
@@ -49,7 +51,11 @@ INBOX_MAX = 8_192
 
 
 class LiveNode:
-    """A running ring store node, which reports to the incident runner through `send_to_runner`."""
+    """A running ring store node, which reports to the incident runner through `send_to_runner`.
+
+    The node's `Transport` calls `peer` and `gossip` with incoming messages. `on_fatal_error` receives any exception
+    that a step raises.
+    """
 
     def __init__(
         self,
@@ -201,6 +207,7 @@ class LiveNode:
                 self._trace("verdict", of=effect.subject, dead=effect.convicted, phi=round(effect.phi, 1))
 
     def _trace(self, event: str, **fields: Any) -> None:
+        """Send an event to the runner for this node's trace file. The event "complaint" is a warning."""
         self._send_to_runner(Traced(self._spec.node, now_us(), event, fields))
 
     def _schedule_next_step(self) -> None:
@@ -217,7 +224,7 @@ class LiveNode:
 
 
 class ClientSession:
-    """The node's side of one client connection."""
+    """The node's side of one client connection. The listener calls `bodies`, `paused` and `lost` on socket events."""
 
     def __init__(self, node: LiveNode, transport: asyncio.Transport) -> None:
         self._node = node

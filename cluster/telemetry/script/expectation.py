@@ -1,7 +1,8 @@
-"""Evaluates `expect` commands against the cluster view and the times of acknowledged writes.
+"""Evaluates a script's `expect` commands against the lab's state and the times of acknowledged writes.
 
-`expect leader within 2s` is *met* as soon as the condition holds. `expect leader for 2s` is *missed* as soon as it does
-not. The 2 s are the expectation's *window*; at its end, an undecided `within` is missed and an undecided `for` is met.
+An expectation has a condition and a time *window*, and is either *met* or *missed*:
+- `expect leader within 2s` is met as soon as there is a leader, and missed if the 2 s pass without one.
+- `expect leader for 2s` is missed as soon as there is no leader, and met if the 2 s pass with one.
 
 The conditions are defined as follows:
 - A leader counts only if it runs and reaches a quorum in both directions.
@@ -32,9 +33,11 @@ _JITTER_US: Micros = 25 * MS
 class ExpectationCheck:
     """The evaluation of one `expect` command.
 
-    Call `record_write` for every acknowledged write and `evaluate` after every change, until it returns a result or the
-    deadline passes. Then `conclude` gives the result. Roles are resolved once, at the start; a role that matches no
-    node is a miss.
+    Call `record_write` for every acknowledged write, and `evaluate` after every change of the lab's state. If there is
+    no result by `deadline_us`, call `conclude`.
+
+    Targets that name a role, such as `followers`, are resolved to nodes once, at the start. If a role matches no node,
+    the expectation is missed.
     """
 
     def __init__(self, expect: Expect, roster: Roster, began_us: Micros) -> None:
@@ -116,6 +119,7 @@ class ExpectationCheck:
         return self._past_stall or self._find_stall(now_us)
 
     def _find_stall(self, now_us: Micros) -> str:
+        """Describe the gap since the last write if it is long enough to count as stopped writes, or return ""."""
         stall_us = min(WRITES_STOPPED_US, self.expect.window_us)
         last_us = self.began_us if self.last_write_us is None else self.last_write_us
         if now_us - last_us < stall_us:
