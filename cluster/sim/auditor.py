@@ -1,7 +1,8 @@
-"""The final client of a simulated run, which reads the data back and checks that no acknowledged write was lost.
+"""The final client of a simulated run, which reads the data back and counts the acknowledged writes that were lost.
 
 The workload writes two kinds of keys: *hot keys*, which all clients share, and *slots*, each with a single writer and
-an increasing value. A write was lost if a slot holds less than its last acknowledged value.
+an increasing value. A write was lost if a slot holds less than its last acknowledged value. The count is only
+reported, and covers the slots of 64 clients; a run fails on the commit durability and linearizability checks instead.
 
 The hot keys are read so that their histories end with a read. The linearizability checker can then detect the loss of a
 final write, which no other client would observe.
@@ -52,7 +53,7 @@ class Auditor(Client):
             super().on_finished(operation, reply)
 
     def _count_acknowledged(self, reply: Reply) -> None:
-        """Compare the scanned slots with the acknowledged writes, and send the counts to the monitors."""
+        """Compare the scanned slots with the acknowledged writes, and emit the counts as an event."""
         acked = {slot: number for client in self._world.clients for slot, number in client.acked_slots.items()}
         count = count_acked(acked, {slot: int(value) for slot, value in reply.items})
         self._world.checker.check_event(AckedCounted(self._world.now, count.acked, count.lost, count.examples))

@@ -1,7 +1,7 @@
 """A simulation that the caller advances by any number of steps at a time.
 
 A run has three phases: random faults, the rest of the user's script, and recovery. In recovery all faults are healed,
-and the cluster must elect a leader and return every acknowledged write. In a run with gossip checks, the gossip state
+and the cluster must elect a leader and respond to the final reads. In a run with gossip checks, the gossip state
 must then converge.
 
 Invariants:

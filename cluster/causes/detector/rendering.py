@@ -63,7 +63,7 @@ def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
 @render.register
 def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
     source = source_text(claim.sender, claim.message)
-    return f"{claim.node} treats {claim.subject}'s heartbeat {source} as new, although its number did not increase"
+    return f"{claim.node} treats {claim.subject}'s heartbeat {source} as new, although the counter did not increase"
 
 
 @render.register

@@ -27,7 +27,7 @@ from tui.widgets.drawing.spans import clip, pad, width_of
 MIN_WIDTH = 10
 MIN_HEIGHT = 3
 GAP = 2
-STYLE_PRIORITY = ("bad", "good", "")
+STYLE_PRIORITY = ("bad", "warn", "good", "")
 
 
 def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, height: int) -> list[list[Span]]:

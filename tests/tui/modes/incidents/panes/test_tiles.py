@@ -29,6 +29,12 @@ def test_replica_differences_are_visible_side_by_side() -> None:
     assert tile(carts(), 3, 58, 9)[:3] == ["version 80 ✖", "✓" * 10 + "✖✖", "✖" * 12]
 
 
+def test_title_counts_values_that_are_bad_in_both_runs() -> None:
+    run = carts()
+    run = replace(run, bad_in_both=frozenset((name, 3) for name in run.rows))
+    assert tile(run, 3, 58, 9)[0] == "version 80 ▒"
+
+
 def test_glyphs_are_spaced_if_there_is_room() -> None:
     assert tile(carts(), 1, 98, 14)[1] == "2 2 2 2 2 2 2 2 2 2 ·"
 
