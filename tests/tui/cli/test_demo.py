@@ -131,7 +131,7 @@ def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
     )
     said = format_rehearsal(RehearsalResult("x", succeeded=True, verdicts=verdicts, startup_s=12.0, gap_s=15.0), Path())
     assert "startup takes 12 s" in said
-    assert "15 s after the broken run" in said
+    assert "15 s wait" in said
 
 
 def test_recorded_demo_requires_saved_pairs(

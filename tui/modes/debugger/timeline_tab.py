@@ -186,7 +186,9 @@ class TimelineTab:
             return True
 
         if not playback.recording.has_turns:
-            self._dashboard.show_toast("no timeline: this lab was recorded without message tracing", bad=True)
+            self._dashboard.show_toast(
+                "no timeline: this recording has no messages. While recording, run ':messages on' first", bad=True
+            )
         elif not self._debugger.has_run:
             self._dashboard.show_toast(LOADING)
             self._show_when_ready(load)

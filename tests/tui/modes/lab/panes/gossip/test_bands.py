@@ -18,7 +18,7 @@ def test_bands_are_sorted_by_size() -> None:
 def test_the_strip_shows_letters_and_shapes_in_column() -> None:
     rows = bands.rows(sample.split_brain(), UiState(), 80, 10)
     assert lines(rows)[0] == "10 nodes report 2 different views"
-    assert line_with(rows, "view").split() == ["view", *"aaaaaaa", "│", *"bbb", "‖", "✖"]
+    assert line_with(rows[1:], "view").split() == ["view", *"aaaaaaa", "│", *"bbb", "‖", "✖"]
     assert "n4, n9 and n10 see 5 of 12 alive; missing n1, n2, n3, n5, n6 and 2 more" in line_with(rows, "b n4")
 
 
@@ -37,5 +37,5 @@ def test_pooled_column_of_two_bands_has_no_letter() -> None:
     state = view.nodes["n2"].state
     assert state is not None
     odd = sample.fold_all(view, [sample.replace(state, membership_digest=5)])
-    strip = line_with(bands.rows(odd, UiState(), 30, 10), "view")
+    strip = line_with(bands.rows(odd, UiState(), 30, 10), "view ")
     assert strip.count("%") == 1
