@@ -20,7 +20,7 @@ def test_every_action_template_parses(action: Action) -> None:
     parse(action.command.format_map(FILLING))
 
 
-@pytest.mark.parametrize("choice", [c for menu in MENUS.values() for c in menu], ids=lambda c: c.command)
+@pytest.mark.parametrize("choice", [c for menu in MENUS.values() for c in menu], ids=lambda c: c.text)
 def test_every_menu_choice_parses(choice: object) -> None:
     parse(choice.text.format_map(FILLING))  # type: ignore[attr-defined]
 
