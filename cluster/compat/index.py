@@ -128,13 +128,7 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "Caption.says": "text",
         "DemoSpec.say": "captions",
     },
-    "scenarios.spec.matrix": {
-        "MatrixSpec.figures": "metrics",
-        "MatrixSpec.says": "caption",
-        "MatrixSpec.star": "footnote",
-    },
-    "scenarios.spec.model": {
-        "Conflict.toggles": "settings",
+    "scenarios.spec.drill": {
         "DrillSpec.alert": "alert_rules",
         "DrillSpec.alerts": "alert_descriptions",
         "DrillSpec.before": "baseline_variant",
@@ -146,6 +140,16 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "DrillSpec.right_actions": "fixing_actions",
         "DrillSpec.shown_by": "evidence_logs",
         "DrillSpec.telltale": "key_evidence",
+        "ServedMetric.cured": "fixed",
+        "ServedMetric.measure": "expression",
+    },
+    "scenarios.spec.matrix": {
+        "MatrixSpec.figures": "metrics",
+        "MatrixSpec.says": "caption",
+        "MatrixSpec.star": "footnote",
+    },
+    "scenarios.spec.model": {
+        "Conflict.toggles": "settings",
         "IncidentSpec.backend": "backends",
         "IncidentSpec.conflict": "conflicts",
         "IncidentSpec.erratum": "errata",
@@ -158,8 +162,6 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
         "OriginalReport.canonical": "fixes",
         "ScenarioInfo.alone": "must_run_alone",
         "ScenarioInfo.usual_s": "typical_durations_s",
-        "ServedMetric.cured": "fixed",
-        "ServedMetric.measure": "expression",
         "SettingSpec.canonical": "fixed",
         "SettingSpec.cures": "fixes",
         "SettingSpec.hot": "is_live",

@@ -34,7 +34,8 @@ from scenarios.drill.scoring import (
 )
 from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired, fault_name
-from scenarios.spec.model import DrillSpec, IncidentSpec
+from scenarios.spec.drill import DrillSpec
+from scenarios.spec.model import IncidentSpec
 
 NO_ALERT = "no alert fired"
 

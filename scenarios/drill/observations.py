@@ -19,12 +19,14 @@ class ObservedLine(msgspec.Struct, frozen=True):
     Attributes:
         file: The log file without its suffix, such as "history/w1".
         is_periodic: The line is periodic noise, and is shown only when the trainee filters by process or text.
+        number: The 1-based position of the line in its file.
     """
 
     at_ns: int
     file: str
     text: str
     is_periodic: bool = False
+    number: int = 0
 
     @property
     def process(self) -> str:

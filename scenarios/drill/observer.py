@@ -77,9 +77,12 @@ class RunObserver:
         elif records.file == "supervisor.jsonl":
             self._process_events += [line for line in records.lines if line.get("process") in self._visible_processes]
         elif folder in KIND_FIELD_BY_FOLDER and name in self._visible_processes:
-            for record in (read_record(folder, name, line) for line in records.lines if line):
+            for number, line in enumerate(records.lines, records.first):
+                if not line:
+                    continue
+                record = read_record(folder, name, line)
                 if record.kind not in self._failpoints | _INJECTION_EVENTS:
-                    self._add_record(record)
+                    self._add_record(record, number)
 
     def _add_phase(self, phase: str, at_ns: int) -> None:
         self._setup_ns = self._setup_ns or at_ns
@@ -88,11 +91,11 @@ class RunObserver:
         elif phase == "ending":
             self._ended_ns = at_ns
 
-    def _add_record(self, record: SourceRecord) -> None:
+    def _add_record(self, record: SourceRecord, number: int) -> None:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
         text = f"{verb} {_format_fields(record.line)}".strip()
-        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, is_periodic))
+        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, is_periodic, number))
         if not is_periodic:
             self._counts[f"{record.process} {verb}"] += 1
         for name in _PIPELINE_COUNTERS:

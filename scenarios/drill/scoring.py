@@ -19,9 +19,10 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from scenarios.drill.actions import DrillAction, Verb, command_name
+from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
-from scenarios.spec.model import DrillSpec
+from scenarios.spec.drill import DrillSpec
 
 RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3
@@ -69,6 +70,7 @@ class BatchResult(msgspec.Struct, frozen=True):
     evidence_files: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
     served: float = 1.0
     host_overloaded: bool = msgspec.field(default=False, name="busy")
+    truth: GroundTruth = GroundTruth()
 
     @property
     def clean(self) -> bool:

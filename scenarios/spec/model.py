@@ -24,7 +24,6 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.plaintext import look_alike_hint
-from scenarios.spec.alerts import Alert, alert_errors, expression_errors
 from scenarios.spec.aliases import apply_aliases, restore_key, standard_value
 from scenarios.spec.backends import (
     BUILTIN_CLUSTERS,
@@ -35,12 +34,12 @@ from scenarios.spec.backends import (
     server_names,
 )
 from scenarios.spec.demo import DemoSpec, demo_errors
-from scenarios.spec.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
+from scenarios.spec.drill import DrillSpec, drill_errors
 from scenarios.spec.faults import Fault, SpecNames, fault_errors, split_by_target
 from scenarios.spec.links import Link
 from scenarios.spec.matrix import MatrixSpec, matrix_errors
 from scenarios.spec.numbers import number_errors
-from scenarios.spec.parts import SpecTable, duration_errors, unknown_setting_error
+from scenarios.spec.parts import SpecTable, duplicate_errors, duration_errors, unknown_setting_error
 from scenarios.spec.positions import allowed_values, line_of
 from scenarios.spec.processes import ProcessSpec, numbered_processes, proc_errors, process_count_errors
 from scenarios.spec.view import View, Window, view_errors
@@ -169,72 +168,6 @@ class Observable(SpecTable, frozen=True):
     what: str
 
 
-class ServedMetric(SpecTable, frozen=True):
-    """The `[drill.served]` table, which measures the useful work of the service.
-
-    Attributes:
-        expression: A metric expression, as in alerts.
-        fixed: Its value in the fixed variant.
-    """
-
-    expression: str = msgspec.field(name="is")
-    fixed: float = msgspec.field(name="cured")
-
-
-class DrillSpec(SpecTable, frozen=True, kw_only=True):
-    """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
-
-    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
-    A batch is one run of the service's workload during the drill.
-
-    Attributes:
-        alert_descriptions: Descriptions of the alerts, for display before anything runs.
-        alert_rules: The alert rules that are evaluated against a run's records.
-        baseline_variant: The variant that runs before the incident. A spec uses "fixed" (stored as "cured") if the
-            broken settings cause violations without any fault; the incident then starts with a settings change.
-        served: The measure of useful work. Without it, any batch with no violations is clean, even an idle one.
-        evidence_logs: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in
-            addition to the files that the oracle cites.
-        fixing_actions: Actions that fix the incident.
-        mitigating_actions: Actions that only reduce its impact.
-        harmful_actions: Actions that make it worse.
-        key_evidence: The observation that identifies the root cause.
-        reference: Sources and further reading.
-        target_detect_s: The target time to acknowledge the page.
-        target_recover_s: The target time to recover. Scoring allows `RECOVERY_TARGET_FACTOR` times as long.
-    """
-
-    alert_descriptions: tuple[str, ...] = msgspec.field(name="alerts")
-    alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
-    baseline_variant: Literal["broken", "cured"] = msgspec.field(default="broken", name="before")
-    served: ServedMetric | None = None
-    evidence_logs: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
-    diagnoses: tuple[Diagnosis, ...] = msgspec.field(default=(), name="diagnosis")
-    wrong: tuple[str, ...] = ()
-    right: str = ""
-    fixing_actions: tuple[str, ...] = msgspec.field(name="right_actions")
-    mitigating_actions: tuple[str, ...] = msgspec.field(default=(), name="relieving")
-    harmful_actions: tuple[str, ...] = msgspec.field(default=(), name="harmful")
-    key_evidence: str = msgspec.field(name="telltale")
-    hints: tuple[str, str, str]
-    lesson: str
-    reference: str
-    target_detect_s: float = msgspec.field(name="par_detect_s")
-    target_recover_s: float = msgspec.field(name="par_recover_s")
-
-    @property
-    def root_cause(self) -> Diagnosis:
-        """Return the right diagnosis."""
-        return next(diagnosis for diagnosis in self.diagnoses if diagnosis.right)
-
-    def completed(self) -> DrillSpec:
-        """Return a copy in which `diagnoses`, `right` and `wrong` are all set."""
-        if not self.diagnoses:
-            return msgspec.structs.replace(self, diagnoses=build_diagnoses(self.right, self.wrong))
-        wrong = tuple(diagnosis.with_reason for diagnosis in self.diagnoses if not diagnosis.right)
-        return msgspec.structs.replace(self, right=self.root_cause.text, wrong=wrong)
-
-
 class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     """A complete incident spec. Each field is one TOML table or array of tables.
 
@@ -353,7 +286,7 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
             f"verdict: `at_least` must be 1 or more (got {spec.verdict.min_violations}), "
             f"and `max_violations` must be 0 or more (got {spec.verdict.max_violations})"
         )
-    yield from _duplicate_errors("toggle", (setting.name for setting in spec.settings))
+    yield from duplicate_errors("toggle", (setting.name for setting in spec.settings))
     for i, setting in enumerate(spec.settings):
         yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.report)
     yield from _setting_reference_errors(spec)
@@ -367,17 +300,10 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     processes = [proc.name for proc in numbered_processes(spec.processes)]
     for i, link in enumerate(spec.links):
         yield from _link_errors(f"link[{i}]", link, spec, processes)
-    yield from _duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.links))
+    yield from duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.links))
     servers = tuple(server for name, backend in spec.backends.items() for server in server_names(name, backend))
     yield from view_errors(spec.view, spec.window, (*processes, *servers))
-    yield from diagnosis_errors(spec.drill.diagnoses, spec.drill.right, spec.drill.wrong)
-    yield from _duplicate_errors("drill.alert", (alert.name for alert in spec.drill.alert_rules))
-    for i, alert in enumerate(spec.drill.alert_rules):
-        yield from alert_errors(f"drill.alert[{i}]", alert, (*processes, *servers))
-    if spec.drill.served is not None:
-        yield from expression_errors("drill.served.is", spec.drill.served.expression, (*processes, *servers))
-        if spec.drill.served.fixed <= 0:
-            yield f"drill.served.cured: expected a positive number, not {spec.drill.served.fixed:g}"
+    yield from drill_errors(spec.drill, (*processes, *servers))
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
     known = _known_names(spec)
@@ -401,14 +327,6 @@ def _known_names(spec: IncidentSpec) -> SpecNames:
 def _numbered(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Return the process names of each `[[proc]]` that has a `count`."""
     return {proc.name: proc.names for proc in spec.processes if proc.count}
-
-
-def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
-    seen: dict[str, int] = {}
-    for i, name in enumerate(names):
-        if name in seen:
-            yield f"{part}[{i}].name: the name {name!r} is already used by {part}[{seen[name]}]"
-        seen.setdefault(name, i)
 
 
 def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport) -> Iterator[str]:

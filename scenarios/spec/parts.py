@@ -9,7 +9,7 @@ number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale, a
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Container, Iterator, Mapping
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 
 import msgspec
 
@@ -73,3 +73,11 @@ def duration_ms(duration: DurationSpec, settings: Mapping[str, str], scale: floa
     if match is None:
         return float(duration or 0) * scale
     return float(settings[match[1]]) * float(match[2] or 1) * scale
+
+
+def duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
+    seen: dict[str, int] = {}
+    for i, name in enumerate(names):
+        if name in seen:
+            yield f"{part}[{i}].name: the name {name!r} is already used by {part}[{seen[name]}]"
+        seen.setdefault(name, i)

@@ -22,7 +22,8 @@ from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
 from scenarios.spec.diagnoses import Diagnosis
-from scenarios.spec.model import DrillSpec, IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
+from scenarios.spec.drill import DrillSpec
+from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
 from scenarios.spec.processes import ProcessSpec
 
 LAB = "lab"  # used in place of an incident slug
