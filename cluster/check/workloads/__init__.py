@@ -1,0 +1,9 @@
+"""Checkers for the client histories of the Maelstrom workloads, except lin-kv, which `linearizability` checks.
+
+- `history` pairs invocations and completions into operations, and documents the values of each workload.
+- `registry` selects a checker by workload name and runs it.
+- `result` defines verdicts and anomalies, and `report` formats them as text and JSON.
+
+Invariant: every checker is sound. It reports an anomaly only if no outcome of the indefinite operations explains the
+history, and returns `unknown` if it cannot decide.
+"""

@@ -1,0 +1,23 @@
+"""Checks that every echo response contains the payload of its request."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from cluster.check.workloads.history import Operation
+from cluster.check.workloads.result import AnomalyLog, Result, build_result
+from cluster.check.workloads.values import identify
+
+
+def check_echo(operations: Sequence[Operation]) -> Result:
+    """Report `wrong-echo`. A result is the response body, as in Maelstrom, or the bare payload."""
+    log = AnomalyLog()
+    for operation in operations:
+        if operation.outcome != "ok":
+            continue
+        received = operation.result
+        if isinstance(received, dict) and "echo" in received:
+            received = received["echo"]
+        if identify(received) != identify(operation.value):
+            log.add("wrong-echo", operation, sent=operation.value, received=received)
+    return build_result(log.anomalies())

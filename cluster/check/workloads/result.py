@@ -1,0 +1,123 @@
+"""The result of checking a workload's history: a verdict, anomalies with their witnesses, and metrics."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from enum import StrEnum
+from typing import Any
+
+import msgspec
+
+from cluster.check.workloads.history import Operation
+
+
+class Verdict(StrEnum):
+    VALID = "valid"
+    INVALID = "invalid"
+    UNKNOWN = "unknown"  # the checker cannot decide
+    VACUOUS = "vacuous"  # the history does not exercise the property
+
+
+class Reason(StrEnum):
+    """The reason for an `unknown` or `vacuous` verdict."""
+
+    NO_SUCCESS = "no-success"
+    NO_READ = "no-read"
+    NO_FINAL_READ = "no-final-read"
+    TOO_MANY_IDS = "too-many-ids"
+    TOO_MANY_SUMS = "too-many-sums"
+    REPEATED_WRITES = "repeated-writes"
+    UNORDERED_WRITES = "unordered-writes"
+
+
+class Dependency(msgspec.Struct, frozen=True):
+    """An edge of a dependency cycle: transaction `before` must precede transaction `after`.
+
+    Attributes:
+        kind: `ww`, `wr`, `rw`, `realtime` or `process`.
+        earlier: The value of `key` that `before` wrote or read. For a list, this is its last element.
+        later: The value of `key` that `after` wrote or read.
+        evidence: A transaction whose read shows the order of the two values, if neither `before` nor `after` does.
+    """
+
+    kind: str
+    before: Operation
+    after: Operation
+    key: Any = None
+    earlier: Any = None
+    later: Any = None
+    evidence: Operation | None = None
+
+
+class Anomaly(msgspec.Struct, frozen=True):
+    """A proven violation and its witness.
+
+    Attributes:
+        name: The anomaly's code, such as `lost` or `G-single`.
+        operations: The operations that prove it.
+        details: JSON values that locate it, such as `key` and `element`.
+        cycle: The dependency cycle, for a cyclic transaction anomaly.
+        count: The number of instances found. The witness shows one of them.
+    """
+
+    name: str
+    operations: tuple[Operation, ...]
+    details: dict[str, Any] = {}
+    cycle: tuple[Dependency, ...] = ()
+    count: int = 1
+
+
+class Result(msgspec.Struct, frozen=True):
+    """The result of one check.
+
+    Attributes:
+        anomalies: One entry per anomaly name. Not empty exactly if the verdict is `invalid`.
+        reason: Set exactly if the verdict is `unknown` or `vacuous`.
+        metrics: Counts and durations, such as `propagation_p99_ms`.
+        consistency: The consistency models that were checked, for transactions.
+        permitted: The names of anomalies that were found but that these models permit.
+    """
+
+    verdict: Verdict
+    anomalies: tuple[Anomaly, ...] = ()
+    reason: Reason | None = None
+    metrics: dict[str, int | float] = {}
+    consistency: tuple[str, ...] = ()
+    permitted: tuple[str, ...] = ()
+
+
+_VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_READ, Reason.NO_FINAL_READ)
+
+
+def build_result(
+    anomalies: Sequence[Anomaly], reason: Reason | None = None, metrics: dict[str, int | float] | None = None
+) -> Result:
+    """Derive the verdict. A proven anomaly takes precedence over a `reason` for doubt."""
+    if anomalies:
+        return Result(Verdict.INVALID, tuple(anomalies), metrics=metrics or {})
+    if reason is None:
+        return Result(Verdict.VALID, metrics=metrics or {})
+    return Result(Verdict.VACUOUS if reason in _VACUOUS_REASONS else Verdict.UNKNOWN, (), reason, metrics or {})
+
+
+class AnomalyLog:
+    """Keeps the first witness of each anomaly name, and counts all instances."""
+
+    def __init__(self) -> None:
+        self._first: dict[str, Anomaly] = {}
+        self._counts: dict[str, int] = {}
+        self._subjects: set[tuple[str, Hashable]] = set()
+
+    def add(self, name: str, *operations: Operation, **details: Any) -> None:
+        self._counts[name] = self._counts.get(name, 0) + 1
+        if name not in self._first:
+            self._first[name] = Anomaly(name, tuple(dict.fromkeys(operations)), details)
+
+    def add_once(self, subject: Hashable, name: str, *operations: Operation, **details: Any) -> None:
+        """Add an instance, unless one with this name was already added for `subject`."""
+        if (name, subject) not in self._subjects:
+            self._subjects.add((name, subject))
+            self.add(name, *operations, **details)
+
+    def anomalies(self) -> list[Anomaly]:
+        return [msgspec.structs.replace(first, count=self._counts[name]) for name, first in self._first.items()]

@@ -1,0 +1,60 @@
+"""Equality, validation and display of the JSON values in a history."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Hashable, Sequence
+from typing import Any, TypeGuard
+
+import msgspec
+
+_SHOWN_CHARS_MAX = 60
+
+
+class _Compound(msgspec.Struct, frozen=True):
+    """The identity of a boolean, array or object: its canonical JSON text."""
+
+    text: str
+
+
+def identify(value: Any) -> Hashable:
+    """Return a hashable that is equal exactly for equal JSON values. 1 and 1.0 are equal; 1, "1" and true are not."""
+    kind = type(value)
+    if kind is int or kind is str or kind is float or value is None:
+        scalar: Hashable = value
+        return scalar
+    return _Compound(json.dumps(_normalize_numbers(value), sort_keys=True))
+
+
+def identify_all(values: Sequence[Any]) -> tuple[Hashable, ...]:
+    """Return the identity of each value. A tuple of integers and strings is returned without copying."""
+    if {*map(type, values)} <= {int, str}:
+        return tuple(values)
+    return tuple(map(identify, values))
+
+
+def value_of(identity: Hashable) -> Any:
+    """Return the JSON value that has this identity."""
+    return json.loads(identity.text) if isinstance(identity, _Compound) else identity
+
+
+def _normalize_numbers(value: Any) -> Any:
+    if isinstance(value, float) and value.is_integer():
+        return int(value)
+    if is_array(value):
+        return [_normalize_numbers(item) for item in value]
+    if isinstance(value, dict):
+        return {key: _normalize_numbers(item) for key, item in value.items()}
+    return value
+
+
+def is_array(value: Any) -> TypeGuard[Sequence[Any]]:
+    return type(value) is tuple or type(value) is list
+
+
+def format_value(value: Any, chars_max: int = _SHOWN_CHARS_MAX) -> str:
+    """Format a value as JSON. A long value keeps its start and its end, where a list has its newest elements."""
+    text = json.dumps(value, ensure_ascii=False)
+    if len(text) <= chars_max:
+        return text
+    return f"{text[: chars_max // 3]} ... {text[-(chars_max // 2) :]}"
