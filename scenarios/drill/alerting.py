@@ -8,16 +8,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
+from scenarios.drill.observations import AlertState
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
-from scenarios.verdict.metrics import AlertEvaluator, read_record
+from scenarios.spec.view import evaluate_test
+from scenarios.verdict.metrics import AlertEvaluator, format_message, read_record
 from scenarios.watch.messages import RecordLines
 
 
 class AlertMonitor:
     """Tracks one batch at a time and calls `page` for each alert that fires.
 
-    Alerts cover only the workload phase of a run, not its startup or shutdown.
+    Alerts cover only the workload phase of a run, not its startup or shutdown. Every batch starts its metrics
+    from zero, so an alert keeps firing until a whole batch has ended without it.
 
     Attributes:
         baselines: The value of each alert's metric in the last baseline batch, by metric.
@@ -29,7 +34,13 @@ class AlertMonitor:
         self._page = page
         self._evaluators: list[AlertEvaluator] = []
         self._ended_ns = 0
+        self._states: dict[str, AlertState] = {}
         self.baselines: dict[str, float] = {}
+
+    @property
+    def states(self) -> tuple[AlertState, ...]:
+        """The present state of each alert that has fired."""
+        return tuple(self._states.values())
 
     def reset(self) -> None:
         """Forget the previous batch, but keep the baselines."""
@@ -60,8 +71,18 @@ class AlertMonitor:
         """
         for evaluator in self._evaluators:
             alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), is_workload_over=complete)
+            self._update_state(evaluator, complete=complete)
             if alert is not None:
                 self._page(alert)
+
+    def _update_state(self, evaluator: AlertEvaluator, *, complete: bool) -> None:
+        rule = evaluator.alert
+        value = evaluator.latest
+        if evaluator.fired is not None and value is not None and evaluate_test(rule.when, value):
+            self._states[rule.name] = AlertState(rule.name, is_firing=True, message=format_message(rule, value))
+        elif (state := self._states.get(rule.name)) is not None:
+            is_cleared = complete and evaluator.fired is None
+            self._states[rule.name] = replace(state, is_firing=state.is_firing and not is_cleared, current=value)
 
     def finish(self, *, baseline: bool) -> None:
         """End a batch: store the metrics of a baseline batch, or check the rules a last time for an affected one.

@@ -11,6 +11,12 @@ from typing import Literal
 import msgspec
 
 NS = 1_000_000_000
+# The names of the signals that every service with clients has.
+TRAFFIC = "traffic"
+ERRORS = "errors"
+LATENCY = "p99 latency"
+
+Level = Literal["DEBUG", "INFO", "WARN", "ERROR"]
 
 
 class ObservedLine(msgspec.Struct, frozen=True):
@@ -20,6 +26,8 @@ class ObservedLine(msgspec.Struct, frozen=True):
         file: The log file without its suffix, such as "history/w1".
         is_periodic: The line is periodic noise, and is shown only when the trainee filters by process or text.
         number: The 1-based position of the line in its file.
+        service: The component that the process is an instance of; "" if the spec names none.
+        request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
     """
 
     at_ns: int
@@ -27,10 +35,71 @@ class ObservedLine(msgspec.Struct, frozen=True):
     text: str
     is_periodic: bool = False
     number: int = 0
+    level: Level = "INFO"
+    service: str = ""
+    request_id: str = ""
 
     @property
     def process(self) -> str:
         return self.file.partition("/")[2]
+
+    @property
+    def origin(self) -> str:
+        """The service and the process, in syslog's form: `payment-worker[w1]`."""
+        process = self.process
+        return process if self.service in ("", process) else f"{self.service}[{process}]"
+
+    @property
+    def message(self) -> str:
+        """The text, followed by the request ID if there is one."""
+        return f"{self.text} req={self.request_id}" if self.request_id else self.text
+
+    def contains(self, phrase: str) -> bool:
+        """Return whether a lowercase phrase occurs in the line as displayed, or in `PROCESS TEXT`, an event's name."""
+        message = self.message
+        return phrase in f"{self.level} {self.origin} {message}\n{self.process} {message}".lower()
+
+
+class LogEntry(msgspec.Struct, frozen=True):
+    """A log line with its place in the drill. `at_s` is in seconds since the drill started."""
+
+    batch: int
+    at_s: float
+    line: ObservedLine
+
+    @property
+    def reference(self) -> str:
+        """The name by which `pin` identifies the line, such as `4:ledger/payd:12`."""
+        return f"{self.batch}:{self.line.file}:{self.line.number}"
+
+
+class Signal(msgspec.Struct, frozen=True):
+    """A service-level metric of one batch, such as its traffic. None stands for a value that could not be measured.
+
+    Attributes:
+        unit: The suffix of a displayed value, such as " ms".
+        value: The value for the whole batch.
+        samples: One value for each second of the workload.
+    """
+
+    name: str
+    unit: str
+    value: float | None
+    samples: tuple[float | None, ...] = ()
+
+
+class AlertState(msgspec.Struct, frozen=True):
+    """The present state of an alert that has fired at least once.
+
+    Attributes:
+        message: The alert's text with the latest value that met its condition.
+        current: The latest measurement; None if it is undefined or `message` already shows it.
+    """
+
+    name: str
+    is_firing: bool
+    message: str
+    current: float | None = None
 
 
 class ObservedProcess(msgspec.Struct, frozen=True):
@@ -81,6 +150,7 @@ class BatchObservation(msgspec.Struct, frozen=True):
         files: The log files that have records.
         setup_ns: When the batch was set up, on the clock of its records.
         setup_s: The same moment, in seconds since the drill started.
+        signals: Traffic, errors, latency and the business metric, as far as the service has them.
     """
 
     began_ns: int = 0
@@ -91,21 +161,26 @@ class BatchObservation(msgspec.Struct, frozen=True):
     files: tuple[str, ...] = ()
     setup_ns: int = 0
     setup_s: float = 0.0
+    signals: tuple[Signal, ...] = ()
+
+    def signal(self, name: str) -> Signal | None:
+        """Return the signal with this name, if the batch has it."""
+        return next((signal for signal in self.signals if signal.name == name), None)
 
     def at_s(self, line: ObservedLine) -> float:
         """Convert a line's timestamp to seconds since the drill started."""
         return self.setup_s + (line.at_ns - self.setup_ns) / NS
 
     def matching(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
-        """Return the lines whose text or process name contains `phrase`, ignoring case, optionally of one process.
+        """Return the lines that contain `phrase`, ignoring case, optionally of one process.
 
         Without any filter, periodic lines are left out.
         """
         phrase = phrase.strip("/\"'“” ").lower()
         if not phrase and not process:
             return tuple(line for line in self.lines if not line.is_periodic)
-        return tuple(
-            line
-            for line in self.lines
-            if process in ("", line.process) and (not phrase or phrase in f"{line.process} {line.text}".lower())
-        )
+        return tuple(line for line in self.lines if (not process or process == line.process) and line.contains(phrase))
+
+    def entries(self, batch: int, phrase: str = "", process: str = "") -> tuple[LogEntry, ...]:
+        """Return the `matching` lines as entries of the batch with the number `batch`."""
+        return tuple(LogEntry(batch, self.at_s(line), line) for line in self.matching(phrase, process))

@@ -1,6 +1,6 @@
 """Converts the records of an incident run into what a drill's trainee can observe, during the run and afterwards.
 
-The result is a `BatchObservation`: log lines, process states and event counts. Each batch of a drill is one run.
+The result is a `BatchObservation`: log lines, process states and metrics. Each batch of a drill is one run.
 
 Invariant: link proxies, failpoints and other traces of fault injection are hidden.
 """
@@ -15,7 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from scenarios.drill.actions import visible_processes
+from scenarios.drill.log_levels import classify_record
 from scenarios.drill.observations import NS, BatchObservation, ObservedLine, ObservedProcess
+from scenarios.drill.signals import PIPELINE_COUNTERS, SignalMeter
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import KIND_FIELD_BY_FOLDER, field, format_value
 from scenarios.verdict.metrics import SourceRecord, read_record
@@ -53,7 +55,6 @@ _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
 _INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
 VALUE_CHARS_MAX = 240  # characters per field
-_PIPELINE_COUNTERS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
 
 
 class RunObserver:
@@ -67,6 +68,10 @@ class RunObserver:
         self._counts = Counter[str]()
         self._process_events: list[dict[str, Any]] = []
         self._times_written: dict[str, list[int]] = {}
+        service = spec.drill.service
+        components = service.components if service is not None else ()
+        self._services = {process: component.name for component in components for process in component.processes}
+        self._meter = SignalMeter(service.metric if service is not None else None)
 
     def add_records(self, records: RecordLines) -> None:
         """Add new lines of one of the run's record files."""
@@ -95,10 +100,22 @@ class RunObserver:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
         text = f"{verb} {_format_fields(record.line)}".strip()
-        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, is_periodic, number))
+        self._lines.append(
+            ObservedLine(
+                record.at_ns,
+                f"{record.folder}/{record.process}",
+                text,
+                is_periodic,
+                number,
+                level="DEBUG" if is_periodic else classify_record(record),
+                service=self._services.get(record.process, ""),
+                request_id=_request_id(record),
+            )
+        )
+        self._meter.add(record)
         if not is_periodic:
             self._counts[f"{record.process} {verb}"] += 1
-        for name in _PIPELINE_COUNTERS:
+        for name in PIPELINE_COUNTERS:
             if isinstance(count := field(record.line, name), int) and record.kind == "ok":
                 self._counts[f"{record.process} {name}"] += count
         self._times_written.setdefault(record.process, []).append(record.at_ns)
@@ -114,7 +131,10 @@ class RunObserver:
         processes = tuple(self._processes(until_ns))
         setup_ns = self._setup_ns or next((line.at_ns for line in self._lines), 0)
         counts = dict(sorted(self._counts.items()))
-        return BatchObservation(self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, setup_ns)
+        signals = self._meter.measure(self._began_ns, until_ns)
+        return BatchObservation(
+            self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, setup_ns, signals=signals
+        )
 
     def _processes(self, until_ns: int) -> Iterator[ObservedProcess]:
         starts = Counter(line["process"] for line in self._process_events if line["event"] == "started")
@@ -138,6 +158,21 @@ def observe_run(run_dir: Path, spec: IncidentSpec) -> BatchObservation:
         for records in batches:
             observer.add_records(records)
     return observer.snapshot()
+
+
+def _request_id(record: SourceRecord) -> str:
+    """Return the ID of the request that a record belongs to, or "".
+
+    A client numbers its requests, and a server records the caller and that number. The number is padded so that a
+    search for one ID does not find longer ones.
+    """
+    line = record.line
+    caller, request = line.get("caller"), line.get("request")
+    if record.folder == "history":
+        caller, request = record.process, line.get("index")
+    if caller and isinstance(request, int):
+        return f"{caller}-{request:04}"
+    return _truncate("".join(str(request).split())) if isinstance(request, str | int) else ""
 
 
 def _format_fields(line: dict[str, Any]) -> str:

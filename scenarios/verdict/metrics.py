@@ -240,10 +240,11 @@ class AlertEvaluator:
         self._metrics = [_METRIC_TYPES[term.function](term, began_ns) for term in parse_terms(alert.expression)]
         self._since_ns = 0
         self.fired: AlertFired | None = None
+        self.latest: Value = None  # the value at the last check
 
     @property
     def sources(self) -> list[Source]:
-        return [of.source for metric in self._metrics for of in (metric.term.of, *metric.term.others)]
+        return expression_sources(self.alert.expression)
 
     def add(self, record: SourceRecord) -> None:
         for metric in self._metrics:
@@ -275,17 +276,21 @@ class AlertEvaluator:
         """
         if self.alert.against and not is_workload_over:
             return None
-        value = self.value(now_ns)
+        value = self.latest = self.value(now_ns)
         if self.fired is not None or value is None or not evaluate_test(self.alert.when, value):
             self._since_ns = 0
             return None
         self._since_ns = self._since_ns or now_ns
         if now_ns - self._since_ns < self.alert.lasting_s * self._scale * NS_PER_S:
             return None
-        shown = f"{value:.1f}".removesuffix(".0")
         at_s = round((now_ns - self._began_ns) / NS_PER_S, 1)
-        self.fired = AlertFired(self.alert.name, at_s, value, self.alert.message.replace("{value}", shown))
+        self.fired = AlertFired(self.alert.name, at_s, value, format_message(self.alert, value))
         return self.fired
+
+
+def format_message(alert: Alert, value: float) -> str:
+    """Fill in an alert's message with a measured value."""
+    return alert.message.replace("{value}", f"{value:.1f}".removesuffix(".0"))
 
 
 def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
@@ -313,6 +318,27 @@ def evaluate_metric(expression: str, records: Records) -> float:
     for record in _records_in_order(records, evaluator.sources):
         evaluator.add(record)
     return evaluator.metric_value(ended_ns) or 0.0
+
+
+def expression_sources(expression: str) -> list[Source]:
+    """Return the record sources that a metric expression reads."""
+    return [of.source for term in parse_terms(expression) for of in (term.of, *term.others)]
+
+
+def sample_metric(
+    expression: str, records: Iterable[SourceRecord], began_ns: int, times_ns: Iterable[int]
+) -> tuple[Value, ...]:
+    """Return the value of a metric expression at each of `times_ns`. Records and times must be in time order."""
+    evaluator = AlertEvaluator(Alert(name="", expression=expression, when="", message=""), began_ns)
+    waiting = iter(records)
+    record = next(waiting, None)
+    values = []
+    for at_ns in times_ns:
+        while record is not None and record.at_ns <= at_ns:
+            evaluator.add(record)
+            record = next(waiting, None)
+        values.append(evaluator.metric_value(at_ns))
+    return tuple(values)
 
 
 def replay_alerts(

@@ -14,10 +14,12 @@ from statistics import median
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView
+from scenarios.drill.observations import AlertState
 
 # Alert kind -> display name.
 ALERT_NAMES: Final = {
@@ -67,6 +69,12 @@ class LabAlertMonitor:
         self._op_samples: deque[OpsCounted] = deque()
         self._baseline_p99_us: list[Micros] = []
         self._baseline_succeeded: list[int] = []  # successful requests per `WINDOW_US`
+        self._states: dict[str, AlertState] = {}  # by kind
+
+    @property
+    def states(self) -> tuple[AlertState, ...]:
+        """The present state of each alert that has fired."""
+        return tuple(self._states.values())
 
     def update_baseline(self, view: ClusterView) -> None:
         """Add the current latency and throughput to the baseline. Call this after `evaluate`."""
@@ -79,9 +87,12 @@ class LabAlertMonitor:
         """Return the alerts whose condition has held long enough to fire."""
         found = {alert.kind: alert for alert in self._current_alerts(view)}
         self._firing_since_us = {kind: self._firing_since_us.get(kind, view.now_us) for kind in found}
-        return [
+        firing = [
             alert for kind, alert in found.items() if view.now_us - self._firing_since_us[kind] >= FIRES_AFTER_US[kind]
         ]
+        self._states = {kind: replace(state, is_firing=False) for kind, state in self._states.items()}
+        self._states |= {alert.kind: AlertState(alert.name, is_firing=True, message=alert.message) for alert in firing}
+        return firing
 
     def _current_alerts(self, view: ClusterView) -> Iterator[LabAlert]:
         """Yield an alert for each condition that holds at this instant."""

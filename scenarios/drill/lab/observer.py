@@ -9,16 +9,43 @@ Invariant: injected faults are hidden, and so is what only the supervisor knows,
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
+from itertools import pairwise
 from statistics import median
 from typing import Final
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.telemetry.events import NodeState
+from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView, LogLine
 from scenarios.drill.lab.alerts import entries_behind, recent_states
-from scenarios.drill.observations import BatchObservation, ObservedLine, ObservedProcess
+from scenarios.drill.observations import (
+    ERRORS,
+    LATENCY,
+    TRAFFIC,
+    BatchObservation,
+    Level,
+    ObservedLine,
+    ObservedProcess,
+    Signal,
+)
+from scenarios.spec.drill import Component, ServiceOverview
 
 CLIENTS = "clients"
+NODE_SERVICE = "kv"
+SERVICE: Final = ServiceOverview(
+    name="Key-value store",
+    summary="Five nodes replicate every write with Raft. A write commits once a majority has stored it on disk.",
+    components=(
+        Component(
+            name=CLIENTS, processes=(CLIENTS,), role="send reads and writes to the leader", calls=(NODE_SERVICE,)
+        ),
+        Component(
+            name=NODE_SERVICE,
+            processes=("n1", "n2", "n3", "n4", "n5"),
+            role="one leader and its followers, which monitor each other by heartbeats",
+        ),
+    ),
+)
 # Log line kind -> its wording in a node's own log. Other kinds are hidden.
 _VERBS: Final = {
     "LEADER": "became leader",
@@ -36,6 +63,15 @@ _VERBS: Final = {
     "TRUNC": "log truncated",
     "SNAP": "snapshot",
 }
+_LEVELS: Final[dict[str, Level]] = {
+    "ELECT": "WARN",
+    "RESIGN": "WARN",
+    "SUSPECT": "WARN",
+    "GAP": "WARN",
+    "STALL": "WARN",
+    "WARN": "WARN",
+    "DOWN": "ERROR",
+}
 _P99_METRIC = f"{CLIENTS} p99 latency ms"
 _NS_PER_US = 1_000
 _STATUS_INTERVAL_S = 5
@@ -49,6 +85,8 @@ class LabObserver:
         self._log_total = self._sent_before = self._succeeded_before = 0
         self._sampled_us: Micros = 0
         self._lines: list[ObservedLine] = []
+        self._line_counts = Counter[str]()  # by process
+        self._op_samples: list[OpsCounted] = []  # the clients' totals, once per second
         self._counts = Counter[str]()
         self._longest_gap_us: dict[NodeId, Micros] = {}
         self._samples: dict[str, list[int]] = {}  # one sample per second
@@ -61,6 +99,8 @@ class LabObserver:
         self._log_total = view.log_total
         self._sent_before, self._succeeded_before = (view.ops.invoked, view.ops.ok) if view.ops is not None else (0, 0)
         self._lines = []
+        self._line_counts = Counter()
+        self._op_samples = [view.ops] if view.ops is not None else []
         self._counts = Counter()
         self._longest_gap_us = {}
         self._samples = {}
@@ -87,7 +127,22 @@ class LabObserver:
 
     def write(self, process: str, text: str, at_us: Micros) -> None:
         """Add a log line from a source other than a node, such as the repair crew."""
-        self._lines.append(ObservedLine(at_us * _NS_PER_US, f"trace/{process}", text))
+        self._append(process, text, at_us)
+
+    def _append(self, process: str, text: str, at_us: Micros, level: Level = "INFO") -> None:
+        """Add a line to a process's log and number it. DEBUG lines are periodic."""
+        self._line_counts[process] += 1
+        self._lines.append(
+            ObservedLine(
+                at_us * _NS_PER_US,
+                f"trace/{process}",
+                text,
+                is_periodic=level == "DEBUG",
+                number=self._line_counts[process],
+                level=level,
+                service=NODE_SERVICE if process in self._view.nodes else "",
+            )
+        )
 
     def _add_log_line(self, line: LogLine) -> None:
         resumed = line.kind == "UP" and line.node in self._paused
@@ -100,7 +155,7 @@ class LabObserver:
             return
         # The text of a start or exit names the fault that caused it, which would reveal the root cause.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
-        self._lines.append(ObservedLine(line.at_us * _NS_PER_US, f"trace/{line.node}", f"{verb}: {text}"))
+        self._append(line.node, f"{verb}: {text}", line.at_us, _LEVELS.get(line.kind, "INFO"))
         self._counts[f"{line.node} {verb}"] += 1
 
     def _measure(self, view: ClusterView) -> None:
@@ -112,17 +167,14 @@ class LabObserver:
             metrics |= {f"{state.node} disk latency ms": disk_us // MS, f"{state.node} peer RTT ms": rtt_us // MS}
         if view.ops is not None:
             metrics[_P99_METRIC] = view.ops.p99_us // MS
+            self._op_samples.append(view.ops)
         for name, value in metrics.items():
             process, _, metric = name.partition(" ")
-            self._lines.append(
-                ObservedLine(view.now_us * _NS_PER_US, f"trace/{process}", f"{metric}={value}", is_periodic=True)
-            )
+            self._append(process, f"{metric}={value}", view.now_us, "DEBUG")
             self._samples.setdefault(name, []).append(value)
         if len(self._samples.get(_P99_METRIC, ())) % _STATUS_INTERVAL_S == 1:
-            self._lines += [
-                ObservedLine(state.at_us * _NS_PER_US, f"trace/{state.node}", _format_status(state))
-                for state in recent_states(view)
-            ]
+            for state in recent_states(view):
+                self._append(state.node, _format_status(state), state.at_us)
 
     def snapshot(self) -> BatchObservation:
         """Summarize the batch so far."""
@@ -138,7 +190,38 @@ class LabObserver:
         files = tuple(sorted({f"trace/{name}" for name in view.nodes} | {line.file for line in self._lines}))
         lines = tuple(sorted(self._lines, key=lambda line: line.at_ns))
         began_ns = self._began_us * _NS_PER_US
-        return BatchObservation(began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns)
+        signals = _client_signals(self._op_samples)
+        return BatchObservation(
+            began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns, signals=signals
+        )
+
+
+def _client_signals(samples: Sequence[OpsCounted]) -> tuple[Signal, ...]:
+    """Compute traffic, errors and latency from the clients' totals. A batch's latency is the median of its samples."""
+    steps = [(before, after) for before, after in pairwise(samples) if after.at_us > before.at_us]
+    if not steps:
+        return ()
+    whole = samples[0], samples[-1]
+    latencies_ms = tuple(after.p99_us / MS if after.ok > before.ok else None for before, after in steps)
+    measured_ms = [latency_ms for latency_ms in latencies_ms if latency_ms is not None]
+    return (
+        Signal(TRAFFIC, "/s", _responses_per_s(*whole), tuple(_responses_per_s(*step) for step in steps)),
+        Signal(ERRORS, "%", _error_percent(*whole), tuple(_error_percent(*step) for step in steps)),
+        Signal(LATENCY, " ms", median(measured_ms) if measured_ms else None, latencies_ms),
+    )
+
+
+def _completed(ops: OpsCounted) -> int:
+    return ops.ok + ops.failed + ops.unknown
+
+
+def _responses_per_s(before: OpsCounted, after: OpsCounted) -> float:
+    return (_completed(after) - _completed(before)) * SECOND / (after.at_us - before.at_us)
+
+
+def _error_percent(before: OpsCounted, after: OpsCounted) -> float | None:
+    completed = _completed(after) - _completed(before)
+    return 100 * (completed - (after.ok - before.ok)) / completed if completed else None
 
 
 def _format_status(state: NodeState) -> str:

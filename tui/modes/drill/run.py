@@ -53,6 +53,9 @@ class DrillOptions(msgspec.Struct, frozen=True):
         effects_dir: Where the measured effects of mitigations are stored, if anywhere.
         blind: Whether the incident's name is hidden until the debrief.
         checkpoint: The interrupted drill to resume.
+        trainee: The name that is stored in the result.
+        result_file: The file that `--out` names.
+        on_finished: Called with each drill as soon as it is scored. It must not raise.
     """
 
     spec: IncidentSpec
@@ -66,6 +69,9 @@ class DrillOptions(msgspec.Struct, frozen=True):
     effects_dir: Path | None
     blind: bool
     checkpoint: ClaimedCheckpoint | None = None
+    trainee: str = ""
+    result_file: str = ""
+    on_finished: Callable[[SavedDrill], None] = lambda drill: None
 
 
 class DrillRun:

@@ -1,0 +1,37 @@
+"""Assigns a level to each log line of an incident drill.
+
+Invariant: a level depends only on the record itself, which is what its process knew when it wrote the line. A duplicate
+charge that the service took for a success is therefore INFO.
+"""
+
+from __future__ import annotations
+
+import re
+
+from scenarios.drill.observations import Level
+from scenarios.verdict.metrics import SourceRecord
+
+# The outcomes of a client's request: rejected, and no response.
+_HISTORY_LEVELS: dict[str, Level] = {"fail": "WARN", "info": "ERROR"}
+
+
+def _any_word(words: str) -> re.Pattern[str]:
+    """Compile a pattern that finds any of the space-separated words in a record kind such as `hint.dropped`."""
+    return re.compile(rf"(?<![a-z])(?:{'|'.join(words.split())})(?![a-z])")
+
+
+_ERROR_KINDS = _any_word("error failed timeout timed_out gave_up exhausted crashed")
+_WARNING_KINDS = _any_word(
+    "warning refused rejected denied blocked aborted dropped lost missing expired ignored retry too_late not_extended "
+    "froze resigned demoted"
+)
+
+
+def classify_record(record: SourceRecord) -> Level:
+    """Return the level at which the record's process would log it."""
+    if record.folder == "history":
+        return _HISTORY_LEVELS.get(record.kind, "INFO")
+    if _ERROR_KINDS.search(record.kind):
+        return "ERROR"
+    suspects_peer = record.line.get("dead") is True
+    return "WARN" if suspects_peer or _WARNING_KINDS.search(record.kind) else "INFO"

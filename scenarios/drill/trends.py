@@ -1,0 +1,165 @@
+"""Compares the metrics of a drill's batches with the baseline, for the console and the text prompt.
+
+The baseline consists of the clean batches before the first one with customer impact. A deviation from it may be the
+cause, a symptom or noise; this module does not distinguish them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from enum import StrEnum
+from itertools import takewhile
+from statistics import fmean
+from typing import NamedTuple
+
+from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, Signal
+from scenarios.drill.scoring import BatchResult
+
+BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
+# Measured rates and latencies are noisy, so their normal range is widened by (a share of the baseline, a constant).
+_TOLERANCES = {TRAFFIC: (0.25, 0.0), ERRORS: (0.25, 1.0), LATENCY: (1.0, 20.0)}
+_BUSINESS_TOLERANCE = (0.05, 0.0)
+
+
+class BatchState(StrEnum):
+    """The state of a batch. An impacted batch had violations or served too few requests."""
+
+    RUNNING = "running"
+    CLEAN = "clean"
+    IMPACTED = "impacted"
+    UNSCORED = "unscored"  # it has no valid result, usually because the host was overloaded
+
+
+def batch_state(result: BatchResult) -> BatchState:
+    """Classify a completed batch for display."""
+    if result.invalid:
+        return BatchState.UNSCORED
+    return BatchState.CLEAN if result.clean else BatchState.IMPACTED
+
+
+class ObservedBatch(NamedTuple):
+    """A batch as the trainee knows it."""
+
+    number: int
+    state: BatchState
+    observation: BatchObservation
+
+
+class SignalTrend(NamedTuple):
+    """A service-level metric over all batches.
+
+    Attributes:
+        signals: One per batch; None where the batch has no measurement.
+        directions: One per batch: 1 above the normal range, -1 below it, and otherwise 0.
+        baseline: The mean value in the baseline batches; None until there is one.
+    """
+
+    name: str
+    unit: str
+    signals: tuple[Signal | None, ...]
+    directions: tuple[int, ...]
+    baseline: float | None
+
+    def value(self, index: int) -> float | None:
+        """Return the value in the batch at `index`, or None if it was not measured."""
+        signal = self.signals[index]
+        return signal.value if signal is not None else None
+
+
+class EventTrend(NamedTuple):
+    """The number of occurrences of one event in each batch.
+
+    Attributes:
+        name: Process and event, such as "payd charged".
+        deviation: Relative deviation of the latest count from the normal range; negative if below it.
+    """
+
+    name: str
+    counts: tuple[int, ...]
+    deviation: float
+
+
+def baseline_of(batches: Sequence[ObservedBatch]) -> list[BatchObservation]:
+    """Return the clean batches before the first one with customer impact."""
+    before = takewhile(lambda batch: batch.state != BatchState.IMPACTED, batches)
+    return [batch.observation for batch in before if batch.state == BatchState.CLEAN]
+
+
+def latest_measured(batches: Sequence[ObservedBatch]) -> int:
+    """Return the index of the newest batch that has signals, or -1. A batch has none until its workload starts."""
+    return max((index for index, batch in enumerate(batches) if batch.observation.signals), default=-1)
+
+
+def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
+    """Return a trend for each signal that any batch has."""
+    units = {signal.name: signal.unit for batch in batches for signal in batch.observation.signals}
+    baseline = baseline_of(batches)
+    trends = []
+    for name, unit in units.items():
+        in_baseline = (observation.signal(name) for observation in baseline)
+        normal = [signal.value for signal in in_baseline if signal is not None and signal.value is not None]
+        signals = tuple(batch.observation.signal(name) for batch in batches)
+        directions = tuple(
+            _direction(signal, normal, is_running=batch.state == BatchState.RUNNING)
+            for signal, batch in zip(signals, batches, strict=True)
+        )
+        trends.append(SignalTrend(name, unit, signals, directions, fmean(normal) if normal else None))
+    return trends
+
+
+def _direction(signal: Signal | None, normal: Sequence[float], *, is_running: bool) -> int:
+    """Compare a value with the normal range. In a running batch, totals are incomplete and traffic comes in bursts."""
+    if signal is None or signal.value is None or len(normal) < BASELINE_BATCHES_MIN:
+        return 0
+    share, constant = _TOLERANCES.get(signal.name, _BUSINESS_TOLERANCE)
+    margin = max(normal) - min(normal) + share * abs(fmean(normal)) + constant
+    if signal.value > max(normal) + margin:
+        return 0 if is_running and signal.name == TRAFFIC else 1
+    return -1 if signal.value < min(normal) - margin and not is_running else 0
+
+
+def format_measurement(value: float | None, unit: str = "") -> str:
+    """Format a metric's value with its unit, such as `4.2/s` or `354 ms`. A missing value is a dash."""
+    if value is None:
+        return "-"
+    number = f"{value:.1f}".removesuffix(".0") if abs(value) < 10 else f"{value:.0f}"
+    return f"{number}{unit}"
+
+
+def event_trends(batches: Sequence[ObservedBatch]) -> list[EventTrend]:
+    """Return the event counts, sorted by deviation (largest first) and then by name."""
+    names = dict.fromkeys(name for batch in batches for name in batch.observation.counts)
+    baseline = baseline_of(batches)
+    last = next((batch.observation for batch in reversed(batches) if batch.state != BatchState.RUNNING), None)
+    running = next((batch.observation for batch in batches if batch.state == BatchState.RUNNING), None)
+    trends = [
+        EventTrend(
+            name,
+            tuple(batch.observation.counts.get(name, 0) for batch in batches),
+            # The counts of a running batch are incomplete, so only an excess is a deviation.
+            max(0.0, _deviation(name, baseline, running)) or _deviation(name, baseline, last),
+        )
+        for name in names
+    ]
+    return sorted(trends, key=lambda trend: (-abs(trend.deviation), _natural_key(trend.name)))
+
+
+def _natural_key(name: str) -> list[tuple[int, str]]:
+    """Return a natural sort key, so that s2 sorts before s10."""
+    return [(int(part), "") if part.isdecimal() else (-1, part) for part in re.split(r"(\d+)", name)]
+
+
+def _deviation(name: str, baseline: Sequence[BatchObservation], batch: BatchObservation | None) -> float:
+    """Return how far an event's count in `batch` lies outside its normal range, relative to its baseline maximum.
+
+    The normal range is the baseline's minimum to maximum, widened on each side by the difference between the two.
+    """
+    if batch is None or len(baseline) < BASELINE_BATCHES_MIN:
+        return 0.0
+    baseline_counts = [observation.counts.get(name, 0) for observation in baseline]
+    count = batch.counts.get(name, 0)
+    highest = max(baseline_counts)
+    lowest = min(baseline_counts)
+    spread = highest - lowest
+    return (max(0, count - highest - spread) - max(0, lowest - spread - count)) / max(1, highest)
