@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from cluster.core.errors import FaultlineError, ProtocolError, UsageError
-from scenarios.catalog import load_incident
+from scenarios.catalog import load_incident, register_pack
 from scenarios.run.runner import UiProcess, run
 from scenarios.watch.request import REPLIES, Accepted, Refused, read_request
 
@@ -18,6 +18,8 @@ from scenarios.watch.request import REPLIES, Accepted, Refused, read_request
 def main() -> int:
     try:
         request = read_request(sys.stdin.buffer)
+        if request.pack:
+            register_pack(Path(request.pack))
         incident = load_incident(request.slug)
         run(incident, request.options, Path(request.runs), UiProcess(sys.stdin.fileno(), _send_reply))
     except ProtocolError as error:

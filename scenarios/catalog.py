@@ -1,18 +1,26 @@
 """Discovers and loads incidents.
 
 An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`).
-Each incident also has a row in `seed.toml`, the file of original reports (see `scenarios.original_reports`).
+A built-in incident also has a row in `seed.toml`, the file of original reports (see `scenarios.original_reports`).
+Any other incident comes from a pack (see `scenarios.packs`).
 
 Invariants:
 - The workload module and the oracle are found by directory name; this module names no incident.
 - An invalid spec disables only its own incident.
-- Loading one incident reads only its spec, and a process parses each spec text once.
+- Loading a built-in incident reads only its spec, and a process parses each spec text once.
+- Only `resolve_incident` and `register_pack` accept a path. The other functions take a slug, which may come from a
+  result file, and find only the packs that the user has named or configured.
+- Packs have no incident number, cannot take the slug of a built-in incident, and are not in `load_specs`. They
+  therefore do not change which incident a number or a drill's seed selects.
+- Listing incidents runs no pack code.
 """
 
 from __future__ import annotations
 
 import importlib
+import os
 import random
+import shlex
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -21,6 +29,7 @@ from typing import Any, Protocol, cast
 
 import msgspec
 
+from cluster.commands.normalization import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.input_files import read_input
@@ -28,11 +37,18 @@ from cluster.text.input_limits import SPEC_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.original_reports import ReportRow, load_report_rows
+from scenarios.packs.code import PackOracle, PackWorkload, check_process_module, is_builtin_module
+from scenarios.packs.discovery import SPEC_FILE as SPEC_FILE
+from scenarios.packs.discovery import find_incidents, incident_directory, looks_like_path
+from scenarios.packs.importer import module_file
+from scenarios.packs.locations import display_path
+from scenarios.packs.registry import REGISTRY
 from scenarios.records import OracleResult, Records, RunParams
-from scenarios.spec.model import IncidentSpec, parse_spec, resolve_settings
+from scenarios.spec.model import CUSTOM_FAMILY, IncidentSpec, OriginalReport, parse_spec, resolve_settings
+from scenarios.spec.parts import suggest_slug
 
 _HERE = Path(__file__).parent
-SPEC_FILE = "incident.toml"
+_RESERVED_SLUGS = ("lab",)  # identifies the lab drill
 _SPEC_CACHE_SIZE = 256
 
 
@@ -57,11 +73,13 @@ class Incident(msgspec.Struct, frozen=True):
         spec: The incident spec.
         workload_module: The module with the workload and the metamorphic cases.
         oracle: The module that finds violations in the records.
+        pack: The directory of an incident that is not built in.
     """
 
     spec: IncidentSpec
     workload_module: WorkloadModule
     oracle: Oracle
+    pack: Path | None = None
 
 
 class CatalogEntry(msgspec.Struct, frozen=True):
@@ -70,11 +88,13 @@ class CatalogEntry(msgspec.Struct, frozen=True):
     Attributes:
         spec: The incident spec; None if the incident is unimplemented or its spec is invalid.
         error: The validation error of an invalid spec.
+        pack: The directory of an incident that is not built in.
     """
 
     row: ReportRow
     spec: IncidentSpec | None
     error: str = ""
+    pack: Path | None = None
 
     @property
     def title(self) -> str:
@@ -85,18 +105,26 @@ class SpecScan(msgspec.Struct, frozen=True):
     """The result of reading specs.
 
     Attributes:
-        specs: The valid specs.
+        specs: The valid specs of the built-in incidents.
         errors: A one-line error for each invalid spec, by directory name.
+        packs: The incidents of the named and configured packs, including invalid ones.
+        pack_errors: The errors that belong to no entry of `packs`: missing directories, and slugs that are in use.
     """
 
     specs: tuple[IncidentSpec, ...]
     errors: dict[str, str]
+    packs: tuple[CatalogEntry, ...] = ()
+    pack_errors: tuple[str, ...] = ()
+
+    @property
+    def has_errors(self) -> bool:
+        return bool(self.errors or self.pack_errors) or any(entry.error for entry in self.packs)
 
 
 def list_entries(scan: SpecScan | None = None) -> list[CatalogEntry]:
-    """Return an entry for every row of `seed.toml`, in order, whether or not its incident is implemented."""
+    """Return an entry for every row of `seed.toml`, implemented or not, followed by the incidents of packs."""
     scan = scan or scan_specs()
-    return [_entry(row, scan) for row in load_report_rows()]
+    return [_entry(row, scan) for row in load_report_rows()] + list(scan.packs)
 
 
 def _entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
@@ -108,26 +136,28 @@ def _entry(row: ReportRow, scan: SpecScan) -> CatalogEntry:
 
 
 def errors_of_unlisted(scan: SpecScan) -> list[str]:
-    """Return the errors of invalid specs whose directory matches no row of `seed.toml`."""
+    """Return the errors that belong to no entry of `list_entries`."""
     reported = {_directory_name(row.slug) for row in load_report_rows()}
-    return [error for folder, error in scan.errors.items() if folder not in reported]
+    return [error for folder, error in scan.errors.items() if folder not in reported] + list(scan.pack_errors)
 
 
 def find_entry(slug: str) -> CatalogEntry:
     """Return one incident's entry. Raise `UsageError` for an unknown slug."""
     rows_by_slug = {row.slug: row for row in load_report_rows()}
     if slug not in rows_by_slug:
-        raise UsageError(
-            f"unknown incident {slug!r}{did_you_mean(slug, rows_by_slug)} (run `faultline incidents` for a list)"
-        )
+        packs = {entry.row.slug: entry for entry in _scan_packs()[0]}
+        if slug in packs:
+            return packs[slug]
+        suggestion = did_you_mean(slug, [*rows_by_slug, *packs])
+        raise UsageError(f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)")
     return _entry(
         rows_by_slug[slug], _read_files(file for file in _spec_files() if file.parent.name == _directory_name(slug))
     )
 
 
 def load_specs() -> list[IncidentSpec]:
-    """Return all specs, ordered by incident number. Raise `UsageError` if any is invalid."""
-    scan = scan_specs()
+    """Return the built-in specs, ordered by incident number. Raise `UsageError` if any is invalid."""
+    scan = _read_files(_spec_files())
     for error in scan.errors.values():
         raise UsageError(error)
     return list(scan.specs)
@@ -135,7 +165,8 @@ def load_specs() -> list[IncidentSpec]:
 
 def scan_specs() -> SpecScan:
     """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
-    return _read_files(_spec_files())
+    packs, pack_errors = _scan_packs()
+    return msgspec.structs.replace(_read_files(_spec_files()), packs=packs, pack_errors=pack_errors)
 
 
 def _read_files(files: Iterable[Path]) -> SpecScan:
@@ -145,18 +176,27 @@ def _read_files(files: Iterable[Path]) -> SpecScan:
         try:
             specs.append(_read_spec(file))
         except UsageError as error:
-            first, *more = str(error).splitlines()
-            errors[file.parent.name] = first + (f" (and {len(more)} more)" if more else "")
+            errors[file.parent.name] = _first_error(error)
     return SpecScan(tuple(sorted(specs, key=lambda spec: spec.scenario.n)), errors)
 
 
-def _read_spec(file: Path) -> IncidentSpec:
-    data = read_input(str(file), SPEC_BYTES_MAX)
+def _first_error(error: UsageError) -> str:
+    first, *more = str(error).splitlines()
+    return first + (f" (and {len(more)} more)" if more else "")
+
+
+def read_spec_text(file: Path) -> str:
+    """Read and decode a spec file. Raise `UsageError` if it is unreadable, too large or not text."""
     try:
-        text = decode_text(data)
+        return decode_text(read_input(str(file), SPEC_BYTES_MAX))
     except TextDecodeError as error:
         raise UsageError(f"{_display_path(file)}:{error.line}: {error.reason}") from None
-    spec = _parse_cached(text, _display_path(file))
+    except OSError as error:
+        raise UsageError(f"{_display_path(file)}: {error.strerror}") from None
+
+
+def _read_spec(file: Path) -> IncidentSpec:
+    spec = _parse_cached(read_spec_text(file), _display_path(file))
     if _directory_name(spec.slug) != file.parent.name:
         raise UsageError(
             f"{_display_path(file)}: scenario.slug: {spec.slug!r} does not match the directory name {file.parent.name}"
@@ -176,6 +216,8 @@ def load_incident(slug: str) -> Incident:
         raise UsageError(listed.error)
     if (spec := listed.spec) is None:
         raise UsageError(f"{slug} is not implemented yet (run `faultline show {slug}` to read its original report)")
+    if listed.pack is not None:
+        return _load_pack(listed.pack, spec)
     module = _package_name(slug)
     play = cast(WorkloadModule, _import_incident_module(f"{module}.play", ("METAMORPHIC", "workload")))
     oracle = cast(Oracle, _import_incident_module(f"{module}.oracle", ("judge",)))
@@ -217,6 +259,8 @@ def _import_error(file: Path, error: BaseException) -> str:
 
 def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
+    if (pack := pack_directory(slug)) is not None:
+        return pack / name
     return _HERE.joinpath(*_package_name(slug).split(".")[1:], name)
 
 
@@ -227,13 +271,140 @@ def _spec_files() -> Iterator[Path]:
 def _directory_name(slug: str) -> str:
     """Convert a slug to its directory name, which must be an identifier: `2pc-in-doubt` to `_2pc_in_doubt`."""
     name = slug.replace("-", "_")
-    return f"_{name}" if name[0].isdigit() else name
+    return f"_{name}" if name[:1].isdigit() else name
 
 
 def _package_name(slug: str) -> str:
-    folder = next(file.parent for file in _spec_files() if file.parent.name == _directory_name(slug))
+    folder = next((file.parent for file in _spec_files() if file.parent.name == _directory_name(slug)), None)
+    if folder is None:
+        raise UsageError(f"unknown incident {slug!r} (run `faultline incidents` for a list)")
     return f"scenarios.{folder.parent.name}.{folder.name}"
 
 
 def _display_path(file: Path) -> str:
-    return file.relative_to(_HERE.parent).as_posix()
+    return file.relative_to(_HERE.parent).as_posix() if file.is_relative_to(_HERE) else display_path(file)
+
+
+# ---- packs
+
+
+def resolve_incident(text: str) -> str:
+    """Return the slug for a number, name or path that the user typed, and register a path as a pack.
+
+    A known name takes precedence over a directory of that name. Unknown text is returned for `find_entry` to reject.
+    Never pass text from a file: naming a path allows the code in it to run.
+    """
+    slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
+    if "/" not in text:
+        known = (
+            slug_by_number.get(text.zfill(2))
+            or match_name(text, slug_by_number.values())
+            or match_name(text, [entry.row.slug for entry in _scan_packs()[0]])
+        )
+        if known:
+            return known
+    return register_pack(incident_directory(text)) if looks_like_path(text) else text
+
+
+def register_pack(directory: Path) -> str:
+    """Allow this process to load the incident in `directory`, and return its slug.
+
+    It takes precedence over a configured incident with the same slug. Raise `UsageError` if its spec is invalid.
+    """
+    if (builtin := builtin_slug(directory)) is not None:
+        return builtin
+    entry = _read_pack(directory)
+    slug = entry.row.slug
+    if error := entry.error or _slug_error(entry, REGISTRY.named):
+        raise UsageError(error)
+    REGISTRY.named[slug] = directory
+    return slug
+
+
+def builtin_slug(directory: Path) -> str | None:
+    """Return the slug of the built-in incident in `directory`, or None if it is any other directory."""
+    if directory.parent.parent != _HERE.resolve():
+        return None
+    return next((row.slug for row in load_report_rows() if _directory_name(row.slug) == directory.name), None)
+
+
+def pack_directory(slug: str) -> Path | None:
+    """Return the directory of a named or configured incident, or None if the slug is built in or unknown."""
+    if any(row.slug == slug for row in load_report_rows()):
+        return None
+    return next((entry.pack for entry in _scan_packs()[0] if entry.row.slug == slug), None)
+
+
+def command_argument(slug: str) -> str:
+    """Return what to type in a shell to name the incident: its path if the user named it so, and otherwise its slug."""
+    if slug not in REGISTRY.named:
+        return slug
+    path = display_path(REGISTRY.named[slug])
+    return shlex.quote(path if "/" in path or path == "." else f"./{path}")
+
+
+def load_pack_specs() -> list[IncidentSpec]:
+    """Return the valid specs of the named and configured packs."""
+    return [entry.spec for entry in _scan_packs()[0] if entry.spec is not None]
+
+
+def reserved_slug_error(slug: str) -> str:
+    """Return why a pack cannot use a slug, or "" if it can."""
+    if any(row.slug == slug for row in load_report_rows()):
+        return f"{slug!r} is the slug of a built-in incident; choose another"
+    if slug in _RESERVED_SLUGS or slug.isdigit():
+        return f"{slug!r} is reserved; choose another"
+    return ""
+
+
+def _slug_error(entry: CatalogEntry, taken: dict[str, Path]) -> str:
+    assert entry.pack is not None
+    slug = entry.row.slug
+    reason = reserved_slug_error(slug)
+    if not reason and taken.get(slug, entry.pack) != entry.pack:
+        reason = f"{slug!r} is already used by {display_path(taken[slug])}; choose another"
+    return f"{display_path(entry.pack / SPEC_FILE)}: scenario.slug: {reason}" if reason else ""
+
+
+def _scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
+    """Read the specs of the named and configured packs. Return the entries by family, and the remaining errors."""
+    errors = []
+    directories = list(REGISTRY.named.values())
+    for root in REGISTRY.search_path():
+        if not os.path.isdir(root):
+            errors.append(f"{root}: the configured pack directory does not exist (see `faultline config`)")
+        directories += [found for found in find_incidents(root) if builtin_slug(found) is None]
+    taken: dict[str, Path] = {}
+    entries = []
+    # Valid specs come first, because the slug of an invalid one is only a guess.
+    for entry in sorted(map(_read_pack, dict.fromkeys(directories)), key=lambda entry: entry.spec is None):
+        assert entry.pack is not None
+        if REGISTRY.named.get(entry.row.slug, entry.pack) != entry.pack:
+            continue
+        if error := _slug_error(entry, taken):
+            errors.append(entry.error or error)
+        else:
+            taken[entry.row.slug] = entry.pack
+            entries.append(entry)
+    return tuple(sorted(entries, key=lambda entry: (entry.row.family, entry.row.slug))), tuple(errors)
+
+
+def _read_pack(directory: Path) -> CatalogEntry:
+    """Read the spec of a pack's incident. An invalid one is listed under the name of its directory."""
+    file = directory / SPEC_FILE
+    try:
+        spec = _parse_cached(read_spec_text(file), display_path(file))
+    except UsageError as error:
+        row = ReportRow(0, suggest_slug(directory.name), CUSTOM_FAMILY, "", OriginalReport(display_path(directory)))
+        hint = f"; run `faultline validate {shlex.quote(display_path(directory))}`" if "\n" in str(error) else ""
+        return CatalogEntry(row, None, _first_error(error) + hint, directory)
+    info = msgspec.structs.replace(spec.scenario, n=0)
+    row = ReportRow(0, info.slug, info.family, info.mechanism, spec.report)
+    return CatalogEntry(row, msgspec.structs.replace(spec, scenario=info), pack=directory)
+
+
+def _load_pack(directory: Path, spec: IncidentSpec) -> Incident:
+    for module in dict.fromkeys(proc.module for proc in spec.processes):
+        if module_file(directory, module) is not None or not is_builtin_module(module):
+            check_process_module(directory, module)
+    return Incident(spec, PackWorkload(directory, spec), PackOracle(directory), directory)

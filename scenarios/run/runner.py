@@ -28,6 +28,7 @@ from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.limits import check_limits
 from cluster.processes.zygote import fork_zygote
 from scenarios.catalog import Incident
+from scenarios.packs.code import process_module
 from scenarios.record_writer import LineFile, write_atomically
 from scenarios.records import RecordsDamaged, RunParams
 from scenarios.records.outcome import Outcome, UnexpectedExit
@@ -105,6 +106,8 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
         spec = spec_for_settings(spec, settings)
         if "faults" in options.without:
             spec = without_faults(spec)
+        if incident.pack is not None:
+            spec = _with_pack_modules(spec, incident.pack)
         began_s = time.monotonic()
 
         def conclude(failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
@@ -113,6 +116,12 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
         processes = {proc.name for proc in spec.processes}
         failpoints = tuple(name for name in failpoints_of(incident.spec.faults) if name.partition("@")[2] in processes)
         return _run_processes(spec, params, workload, urls, records, conclude, ui, failpoints, options)
+
+
+def _with_pack_modules(spec: IncidentSpec, pack: Path) -> IncidentSpec:
+    """Return the spec with the importable name of each process module that belongs to the pack."""
+    processes = tuple(msgspec.structs.replace(proc, app=process_module(pack, proc.app)) for proc in spec.processes)
+    return msgspec.structs.replace(spec, processes=processes)
 
 
 def _compute_and_store_verdict(

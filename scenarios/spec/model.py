@@ -45,7 +45,8 @@ from scenarios.spec.processes import ProcessSpec, numbered_processes, proc_error
 from scenarios.spec.view import View, Window, view_errors
 
 Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of the fixed variant
-Mechanism = Literal["selection", "agreement", "assignment", "suppression", "aggregation", "convergence"]
+Mechanism = str
+CUSTOM_FAMILY = "Custom incidents"
 _ERRORS_SHOWN_MAX = 100
 BUILTIN_CLUSTER_KINDS = tuple(
     BUILTIN_CLUSTERS
@@ -59,7 +60,8 @@ class ScenarioInfo(SpecTable, frozen=True):
     """The `[scenario]` table.
 
     Attributes:
-        n: The incident's number in the list of original reports, `seed.toml`.
+        n: The number of a built-in incident in `seed.toml`; 0 for any other incident.
+        title: A one-line description. It defaults to the slug.
         family: The group of incidents on the same topic, under which the incident is listed.
         mechanism: The kind of coordination that fails. Drills use it to find similar incidents.
         duration_s: The time limit; the run ends then even if its clients have not finished.
@@ -70,12 +72,12 @@ class ScenarioInfo(SpecTable, frozen=True):
     """
 
     slug: str
-    n: int
-    title: str
-    family: str
-    mechanism: Mechanism
-    duration_s: float
-    summary: str
+    n: int = 0
+    title: str = ""
+    family: str = CUSTOM_FAMILY
+    mechanism: Mechanism = ""
+    duration_s: float = 60.0
+    summary: str = ""
     must_run_alone: bool = msgspec.field(default=False, name="alone")
     exact_scale: float = 1.0
     typical_durations_s: tuple[float, float] = msgspec.field(default=(0.0, 0.0), name="usual_s")
@@ -96,14 +98,14 @@ class OriginalReport(SpecTable, frozen=True):
         real_world: Related incidents and reading.
     """
 
-    issue: str
-    situation: str
-    task: str
-    action: str
-    result: str
-    patterns: tuple[str, ...]
-    fixes: tuple[str, ...] = msgspec.field(name="canonical")
-    real_world: tuple[str, ...]
+    issue: str = ""
+    situation: str = ""
+    task: str = ""
+    action: str = ""
+    result: str = ""
+    patterns: tuple[str, ...] = ()
+    fixes: tuple[str, ...] = msgspec.field(default=(), name="canonical")
+    real_world: tuple[str, ...] = ()
 
 
 class SettingSpec(SpecTable, frozen=True):
@@ -126,7 +128,7 @@ class SettingSpec(SpecTable, frozen=True):
     values: tuple[str, ...]
     broken: str
     fixed: str = msgspec.field(name="canonical")
-    help: str
+    help: str = ""
     is_live: bool = msgspec.field(default=False, name="hot")
     live_caveat: str = msgspec.field(default="", name="late")
     patterns: tuple[str, ...] = ()
@@ -156,8 +158,8 @@ class VerdictRule(SpecTable, frozen=True):
         max_violations: The most violations that a passing run may have.
     """
 
-    violation_rule: str = msgspec.field(name="bad")
-    min_violations: int = msgspec.field(name="at_least")
+    violation_rule: str = msgspec.field(default="", name="bad")
+    min_violations: int = msgspec.field(default=1, name="at_least")
     max_violations: int = 0
 
 
@@ -179,7 +181,7 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     """
 
     scenario: ScenarioInfo
-    report: OriginalReport = msgspec.field(name="seed")
+    report: OriginalReport = msgspec.field(default=OriginalReport(), name="seed")
     processes: tuple[ProcessSpec, ...] = msgspec.field(name="proc")
     backends: dict[str, Backend] = msgspec.field(default_factory=dict, name="backend")
     links: tuple[Link, ...] = msgspec.field(default=(), name="link")
@@ -187,7 +189,7 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     conflicts: tuple[Conflict, ...] = msgspec.field(default=(), name="conflict")
     matrix: MatrixSpec | None = None
     faults: tuple[Fault, ...] = msgspec.field(default=(), name="fault")
-    verdict: VerdictRule
+    verdict: VerdictRule = VerdictRule()
     observables: tuple[Observable, ...] = msgspec.field(default=(), name="observable")
     view: View = View()
     window: Window | None = None
@@ -229,7 +231,8 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
     count_errors = [*process_count_errors(spec.processes), *server_count_errors(spec.backends)]
     if errors := count_errors or list(islice(_validation_errors(spec), _ERRORS_SHOWN_MAX)):
         raise _spec_error([restore_key(error, renamed) for error in errors], text, file)
-    spec = msgspec.structs.replace(spec, drill=spec.drill.completed())
+    scenario = msgspec.structs.replace(spec.scenario, title=spec.scenario.title or spec.slug)
+    spec = msgspec.structs.replace(spec, scenario=scenario, drill=spec.drill.completed())
     return msgspec.structs.replace(
         spec, processes=numbered_processes(spec.processes), faults=split_by_target(spec.faults, _numbered(spec))
     )

@@ -9,6 +9,7 @@ number (`ttl_ms * 2.5`). Every duration is multiplied by the run's time scale, a
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 
 import msgspec
@@ -17,6 +18,7 @@ from cluster.commands.words import did_you_mean
 
 # A name is part of a Unix socket's path, which holds about a hundred bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
+SLUG_LENGTH_MAX = 100  # a slug is part of file names
 _TRIGGER = re.compile(r"(failpoint|trace):([a-z][a-z_.]*)@([a-z0-9]+)\Z")
 _PRODUCT = re.compile(r"([a-z_]+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
@@ -34,6 +36,12 @@ class Trigger(msgspec.Struct, frozen=True):
     kind: str
     event: str
     process: str
+
+
+def suggest_slug(name: str) -> str:
+    """Derive a valid slug from a directory name: `Café Orders` gives `cafe-orders`."""
+    plain = unicodedata.normalize("NFKD", name).encode("ascii", "ignore").decode().lower()
+    return "-".join(re.findall(r"[a-z0-9]+", plain))[:SLUG_LENGTH_MAX].rstrip("-") or "my-incident"
 
 
 def find_trigger(text: str) -> Trigger | None:

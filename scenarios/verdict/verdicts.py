@@ -26,6 +26,7 @@ from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
 from scenarios.catalog import Incident, load_incident
+from scenarios.packs.code import OracleFailed
 from scenarios.record_writer import write_atomically
 from scenarios.records import OracleResult, Records, RecordsDamaged
 from scenarios.records.coverage_labels import by_key
@@ -61,7 +62,7 @@ def compute_verdict(
         if not run_error:  # a partial run proves nothing
             judgement = incident.oracle.judge(records, params)
             alerts = find_fired_alerts(incident.spec.drill.alert_rules, records)
-    except RecordsDamaged as damage:
+    except (RecordsDamaged, OracleFailed) as damage:
         why = why or str(damage)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
         why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"

@@ -14,9 +14,12 @@ from collections import deque
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
 from cluster.net.connection import FramedConnection
 from cluster.processes import launch
+from scenarios.catalog import pack_directory
 from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, RunFinished, RunUpdate
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, Refused, RunRequest
 
@@ -46,6 +49,8 @@ class RunSession:
 
         Raise `UsageError` for an invalid request, and `EnvironmentFailed` if this machine cannot run it.
         """
+        if (pack := pack_directory(request.slug)) is not None:
+            request = replace(request, pack=str(pack))
         process = launch.start("scenarios", REQUESTS.encode(request))
         try:
             accepted = _accepted_or_raise(

@@ -44,6 +44,7 @@ class RunRequest(msgspec.Struct, frozen=True, array_like=True, tag="run"):
     slug: str
     options: RunOptions
     runs: str  # where run directories are kept
+    pack: str = ""  # the directory of an incident that is not built in; `RunSession.open` sets it
 
 
 class Accepted(msgspec.Struct, frozen=True, array_like=True, tag="accepted"):

@@ -26,9 +26,11 @@ from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
 from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform import IS_WINDOWS
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
+from scenarios.packs.registry import REGISTRY
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, print_error, report_internal_error
 from tui.cli.help_wrapping import HelpContext
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.user_paths import pack_directories
 
 EXAMPLES = """\b
 Examples:
@@ -193,6 +195,7 @@ def _run_command(arguments: list[str]) -> int:
     """Run one command line, and turn each expected failure into its message and exit code."""
     if IS_WINDOWS:
         return print_error("native Windows is not supported: use WSL 2", ENVIRONMENT)
+    REGISTRY.reset(pack_directories)
     try:
         _check_dashes(arguments)
         result = _invoke(arguments)

@@ -16,6 +16,7 @@ Settings in config.toml, with their defaults:
   mouse = "on"         # "off": leave text selection to the terminal
   title = "on"         # "off": do not set the terminal title
   clipboard = "osc52"  # or a command that reads stdin, such as "wl-copy"
+  packs = []           # directories with your own incidents
 
 On macOS the default clipboard is "pbcopy", except over ssh.
 
@@ -34,7 +35,7 @@ def command() -> int:
     file = config_file()
     config = load_config({}, os.environ, file, state_home())
     for name, value in config.values.items():
-        click.echo(f"{name:<10} {value.text:<16} {value.source}")
+        click.echo(f"{name:<10} {value.text or 'none':<16} {value.source}")
     if file is not None and not file.exists():
         click.echo(with_launcher_name(f"{file} does not exist\nsee `faultline config --help` for its format"))
     for warning in config.warnings:

@@ -21,9 +21,11 @@ from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import runs_home
 from tui.modes.incidents.time_scale import measure_scale, scale_notice
-from tui.option_types import DecimalNumber, corrected_spelling
+from tui.option_types import DecimalNumber
 
 if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
     from scenarios.verdict.report import Pair
@@ -33,19 +35,34 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
-    """Resolve an incident's number or name, such as `split brain scheduler`, to its slug."""
+    """Resolve an incident's number, path or name, such as `split brain scheduler`, to its slug."""
+    if not words or ctx.resilient_parsing:
+        return ""
+    from scenarios.catalog import resolve_incident
+
+    return resolve_incident(" ".join(words))
+
+
+def complete_incident(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Complete the slug of a built-in or configured incident, or else a directory."""
+    from click.shell_completion import CompletionItem
+
+    from scenarios.catalog import load_pack_specs
     from scenarios.original_reports import load_report_rows
 
-    if not words:
-        return ""
-    slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
-    text = " ".join(words)
-    return slug_by_number.get(text.zfill(2)) or corrected_spelling(text, slug_by_number.values())
+    slugs = [*(row.slug for row in load_report_rows()), *(spec.slug for spec in load_pack_specs())]
+    matches = [CompletionItem(slug) for slug in slugs if slug.startswith(incomplete)]
+    return matches or [CompletionItem(incomplete, type="dir")]
 
 
-SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
-SLUG_ARGUMENT = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
-OPTIONAL_SLUG_ARGUMENT = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # "" if omitted
+SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`, or the path of its directory."
+SLUG_ARGUMENT = click.argument(
+    "slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug, shell_complete=complete_incident
+)
+# The value is "" if the argument is omitted.
+OPTIONAL_SLUG_ARGUMENT = click.argument(
+    "slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug, shell_complete=complete_incident
+)
 JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 _RUNS_HELP = (
     "Directory for run records. When it exceeds 200 runs or 1 GiB, the oldest runs that are not in use are deleted."

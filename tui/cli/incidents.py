@@ -30,4 +30,4 @@ def command(runs: str, as_json: bool) -> int:
     )
     for error in errors_of_unlisted(catalog):
         print_progress(error)
-    return USAGE if catalog.errors else GOOD
+    return USAGE if catalog.has_errors else GOOD

@@ -51,6 +51,14 @@ def config_file() -> Path | None:
     return folder / FILE_NAME if folder is not None else None
 
 
+def pack_directories() -> list[Path]:
+    """Return the directories of incident packs that `FAULTLINE_PACKS` or the configuration file names."""
+    from tui.shell.config import load_config
+
+    text = load_config({}, os.environ, config_file(), None, ["packs"]).of("packs")
+    return [Path(os.path.expanduser(entry)) for entry in text.split(os.pathsep) if entry]
+
+
 def _state_path() -> Path | None:
     import platformdirs
 

@@ -9,11 +9,12 @@ Invariant: an invalid line never prevents startup. It is skipped and reported wi
 from __future__ import annotations
 
 import json
+import os
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -65,6 +66,7 @@ SETTINGS = {
     "clipboard": Setting(
         clipboard_command() or OSC52, f'"{OSC52}" or a command that reads standard input, such as "wl-copy"', str.strip
     ),
+    "packs": Setting("", 'a directory or a list of directories, such as ["~/incidents"]', str.strip),
 }
 # Released names of settings, accepted wherever the current name is. Within one source, the current name wins.
 ALIASES = {"signs": "glyphs", "leave": "quit"}
@@ -140,7 +142,7 @@ def load_config(
     for name in names:
         setting = SETTINGS[name]
         values[name] = SettingValue(setting.default, "default", replaceable=True)
-        for key in _spellings(name):
+        for key in _spellings(name) if name != "packs" else ():  # only the user's own configuration may name code
             if chosen := _accepted_value(setting, saved.get(key)):
                 values[name] = SettingValue(chosen, "last choice", replaceable=True)
         for key in _spellings(name):
@@ -197,6 +199,8 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
             )
         elif name not in names:
             continue
+        elif name == "packs" and (joined := _join_directories(value, path.parent)) is not None:
+            values[key] = SettingValue(joined, location, replaceable=False)
         elif text := _accepted_value(SETTINGS[name], value):
             values[key] = SettingValue(text, location, replaceable=False)
         else:
@@ -204,6 +208,15 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, S
                 f"{location}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}"
             )
     return values, complaints
+
+
+def _join_directories(value: object, base: Path) -> str | None:
+    """Join one or more directories, which may be relative to `base`, as in `PATH`. Return None for any other value."""
+    entries: list[Any] = value if isinstance(value, list) else [value]
+    if not all(isinstance(entry, str) for entry in entries):
+        return None
+    parts = [part for entry in entries for part in entry.split(os.pathsep) if part.strip()]
+    return os.pathsep.join(str(base / os.path.expanduser(part)) for part in parts)
 
 
 def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, object], list[str]]:

@@ -39,6 +39,7 @@ def test_precedence_is_option_environment_file_saved_choice(tmp_path: Path) -> N
         "mouse": ("on", "default"),
         "title": ("on", "default"),
         "clipboard": ("osc52", "default"),
+        "packs": ("", "default"),
     }
     assert load_config({}, {"FAULTLINE_THEME": "monokai"}, file, tmp_path).of("theme") == "monokai"
     assert load_config({}, {}, file, tmp_path).values["theme"].source == f"{file}:1"

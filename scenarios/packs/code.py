@@ -1,0 +1,192 @@
+"""Loads the workload module and the oracle of a pack, and reports errors in them with their file and line.
+
+The workload module (`workload.py`, or `play.py`) is optional unless a process uses `$workload`. The oracle
+(`oracle.py`) defines `check`, or `judge`.
+"""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+import json
+import random
+from collections.abc import Callable
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import msgspec
+
+from cluster.core.errors import FaultlineError, UsageError
+from scenarios.metamorphic import MetamorphicCase
+from scenarios.packs.importer import module_file, package_for
+from scenarios.packs.locations import display_path, error_location, error_summary
+from scenarios.records import OracleResult, Records, RecordsDamaged, RunParams
+from scenarios.spec.model import IncidentSpec, resolve_settings
+
+WORKLOAD_MODULES = ("workload", "play")
+_ORACLE_FUNCTIONS = ("check", "judge")
+
+
+class PackCodeError(UsageError):
+    """A module of a pack is missing, lacks a function, or raised an exception. `line` is 0 if none applies."""
+
+    def __init__(self, file: Path, line: int, reason: str) -> None:
+        super().__init__(f"{display_path(file)}{f':{line}' if line else ''}: {reason}")
+        self.file = file
+        self.line = line
+        self.reason = reason
+
+
+class OracleFailed(FaultlineError):
+    """The oracle of a pack raised an exception or returned an invalid result. The run's verdict is ERROR."""
+
+
+def _code_error(error: BaseException, directory: Path, file: Path, action: str) -> PackCodeError:
+    return PackCodeError(*(error_location(error, directory) or (file, 0)), f"{action}: {error_summary(error)}")
+
+
+def import_pack_module(directory: Path, name: str) -> ModuleType:
+    """Import a module of a pack. Raise `PackCodeError` if it is missing or fails."""
+    file = module_file(directory, name)
+    if file is None:
+        raise PackCodeError(directory / f"{name}.py", 0, "no such file")
+    try:
+        return importlib.import_module(f"{package_for(directory)}.{name}")
+    except KeyboardInterrupt:
+        raise
+    except BaseException as error:  # the pack's own code runs here, and may raise anything
+        raise _code_error(error, directory, file, "import failed") from error
+
+
+class _Function:
+    """A function that a module of a pack must define, under one of `names` and with these `parameters`."""
+
+    def __init__(self, module: ModuleType, names: tuple[str, ...], parameters: tuple[str, ...], prefix: str) -> None:
+        self.file = Path(module.__file__ or "")
+        expected = f"`{prefix} {names[0]}({', '.join(parameters)})`"
+        function = next((vars(module)[name] for name in names if name in vars(module)), None)
+        if not callable(function):
+            raise PackCodeError(self.file, 0, f"does not define {expected}")
+        self.call: Callable[..., Any] = function
+        is_local = inspect.isfunction(function) and function.__code__.co_filename == str(self.file)
+        self.line = function.__code__.co_firstlineno if is_local else 0
+        if not _accepts(function, parameters) or (
+            inspect.isfunction(function) and inspect.iscoroutinefunction(function) != prefix.startswith("async")
+        ):
+            raise PackCodeError(self.file, self.line, f"expected {expected}")
+
+
+def _accepts(function: Callable[..., Any], parameters: tuple[str, ...]) -> bool:
+    try:
+        inspect.signature(function).bind(*parameters)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def check_process_module(directory: Path, name: str) -> None:
+    """Import the module of a process. Raise `PackCodeError` unless it defines `async def main(process)`."""
+    _Function(import_pack_module(directory, name), ("main",), ("process",), "async def")
+
+
+def is_builtin_module(name: str) -> bool:
+    """Return whether `name`, such as `kit.payd`, is a process module that ships with faultline."""
+    file = module_file(Path(__file__).parents[1], name)
+    return file is not None and b"async def main(" in file.read_bytes()
+
+
+def process_module(directory: Path, name: str) -> str:
+    """Return a process's module relative to `scenarios`. A module of the pack takes precedence over a built-in one."""
+    if module_file(directory, name) is None:
+        return name
+    return f"{package_for(directory)}.{name}".removeprefix("scenarios.")
+
+
+class PackWorkload:
+    """The workload module of a pack. Without one, the workload is empty and there are no metamorphic cases."""
+
+    def __init__(self, directory: Path, spec: IncidentSpec | None) -> None:
+        self.METAMORPHIC: tuple[MetamorphicCase, ...] = ()
+        self._directory = directory
+        self._function: _Function | None = None
+        is_used = spec is not None and any("$workload" in proc.args.values() for proc in spec.processes)
+        name = next((name for name in WORKLOAD_MODULES if module_file(directory, name) is not None), None)
+        if name is None:
+            if is_used:
+                raise PackCodeError(directory / "workload.py", 0, 'no such file, but a process uses "$workload"')
+            return
+        module = import_pack_module(directory, name)
+        if is_used or "workload" in vars(module):
+            self._function = _Function(module, ("workload",), ("rng",), "def")
+        self.METAMORPHIC = _metamorphic_cases(module, spec)
+
+    def workload(self, rng: random.Random) -> list[dict[str, Any]]:
+        """Generate the workload. Raise `PackCodeError` if the pack's function fails or its result is not JSON."""
+        function = self._function
+        if function is None:
+            return []
+        try:
+            items = function.call(rng)
+        except (Exception, SystemExit) as error:
+            raise _code_error(error, self._directory, function.file, "workload() failed") from error
+        try:
+            json.dumps(items)
+            msgspec.msgpack.encode(items)
+            return msgspec.convert(items, list[Any])
+        except (TypeError, ValueError, OverflowError, RecursionError, msgspec.ValidationError) as error:
+            reason = f"workload() must return a list of JSON values: {error}"
+            raise PackCodeError(function.file, function.line, reason) from None
+
+
+def _metamorphic_cases(module: ModuleType, spec: IncidentSpec | None) -> tuple[MetamorphicCase, ...]:
+    file = Path(module.__file__ or "")
+    lines = file.read_bytes().splitlines()
+    line = next((number for number, text in enumerate(lines, 1) if text.startswith(b"METAMORPHIC")), 0)
+    cases = vars(module).get("METAMORPHIC", ())
+    if not isinstance(cases, tuple | list) or not all(isinstance(case, MetamorphicCase) for case in cases):
+        raise PackCodeError(file, line, "METAMORPHIC: expected a tuple of MetamorphicCase objects")
+    for case in cases:
+        try:
+            msgspec.convert(msgspec.structs.asdict(case), MetamorphicCase)
+            if spec is not None:
+                resolve_settings(spec, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
+        except (UsageError, msgspec.ValidationError) as error:
+            raise PackCodeError(file, line, f"METAMORPHIC case {case.name!r}: {error}") from None
+    return tuple(cases)
+
+
+class PackOracle:
+    """The oracle of a pack."""
+
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        module = import_pack_module(directory, "oracle")
+        self._function = _Function(module, _ORACLE_FUNCTIONS, ("records", "params"), "def")
+
+    def judge(self, records: Records, params: RunParams) -> OracleResult:
+        """Check a run's records. Raise `OracleFailed` if the pack's function fails or its result is invalid."""
+        function = self._function
+        try:
+            result = function.call(records, params)
+        except RecordsDamaged:
+            raise
+        except (Exception, SystemExit) as error:
+            raise OracleFailed(str(_code_error(error, self._directory, function.file, "the oracle failed"))) from error
+        try:
+            return _validated(result)
+        except (TypeError, msgspec.ValidationError) as error:
+            reason = f"the oracle returned an invalid result: {error}"
+            raise OracleFailed(str(PackCodeError(function.file, function.line, reason))) from None
+
+
+def _validated(result: object) -> OracleResult:
+    """Check the types of an oracle's result, which its constructor does not. A condition may be any truth value."""
+    if not isinstance(result, OracleResult):
+        raise TypeError(f"expected an OracleResult, not {type(result).__name__}")
+    conditions = {
+        field: {name: bool(met) for name, met in value.items()}
+        for field in ("coverage", "fixed", "finished")
+        if isinstance(value := getattr(result, field), dict)
+    }
+    return msgspec.convert(msgspec.to_builtins(msgspec.structs.replace(result, **conditions)), OracleResult)

@@ -1,0 +1,35 @@
+"""Records which packs this process may load: those named on the command line, and those in configured directories.
+
+Invariants:
+- Only the command line and the user's configuration add to the registry. Run directories, drill results and
+  checkpoints store a slug and never a path, so they cannot cause a pack to be loaded.
+- The current directory is never searched.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+SearchPath = Callable[[], Sequence[Path]]
+
+
+class Registry:
+    """The packs that the user has allowed.
+
+    Attributes:
+        search_path: Returns the configured directories. It is a function, so that other commands do not read them.
+        named: The directory of each incident that was named by its path, by slug.
+    """
+
+    def __init__(self) -> None:
+        self.search_path: SearchPath = tuple
+        self.named: dict[str, Path] = {}
+
+    def reset(self, search_path: SearchPath = tuple) -> None:
+        """Forget the named packs, and use a new search path."""
+        self.search_path = search_path
+        self.named = {}
+
+
+REGISTRY = Registry()
