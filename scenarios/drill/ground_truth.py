@@ -5,7 +5,19 @@ Invariant: the trainee sees none of this before the debrief.
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterable
+
 import msgspec
+
+# Words that may accompany a detail without naming anything, as in "it was worker w1".
+_FILLER_WORDS = frozenset(
+    re.findall(
+        r"\w+",
+        """a account an and at between client customer from host id instance is it job key link node number on order
+        process release replica request scheduler server service the to transaction user was worker""",
+    )
+)
 
 
 class InjectedFault(msgspec.Struct, frozen=True):
@@ -20,12 +32,20 @@ class InjectedFault(msgspec.Struct, frozen=True):
     text: str
 
 
+class EvidenceExample(msgspec.Struct, frozen=True):
+    """The earliest log line that one `[[drill.evidence]]` table selects, and what it shows."""
+
+    file: str
+    number: int
+    shows: str
+
+
 class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     """The facts of one batch.
 
     Attributes:
         evidence: Log file (such as "ledger/payd") -> the numbers of its lines that show the root cause or the impact.
-        details: The correct answers to the drill's detail question.
+        details: The correct answers to the drill's detail question. Empty if the answer is a release.
         impact: The customer impact in the incident's business unit; None if it has no unit.
     """
 
@@ -33,3 +53,23 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     details: tuple[str, ...] = ()
     impact: int | None = None
     faults: tuple[InjectedFault, ...] = ()
+    examples: tuple[EvidenceExample, ...] = ()
+
+
+def matches_detail(answer: str, details: Iterable[str]) -> bool:
+    """Return whether a free-text answer names at least one of the correct `details`, and nothing else.
+
+    Case, punctuation and word order are ignored. A detail's numbered parts suffice: "1003" names "order-1003".
+    """
+    words = _split_words(answer)
+    named: set[str] = set()
+    for parts in map(_split_words, details):
+        numbered = {part for part in parts if any(map(str.isdigit, part))}
+        if (numbered or parts) <= words:
+            named |= parts
+    return bool(named) and words <= named | _FILLER_WORDS
+
+
+def _split_words(text: str) -> set[str]:
+    words = re.findall(r"[^\W_]+", text.casefold())
+    return {word.lstrip("0") or "0" if word.isdigit() else word for word in words}

@@ -5,8 +5,8 @@
     is = "surplus ledger/payd:charged by order"
     when = "> 0"                        # durations are in seconds, and follow the run's time scale
     lasting_s = 1                       # optional: fire only after the condition has held this long
-    against = "quiet"                   # optional: test the percent change from the baseline, when the workload ends
-    say = "duplicate charges: {value}"
+    against = "baseline"                # optional: test the percent change from the baseline, when the workload ends
+    say = "duplicate charges: {value}"  # optional
     formerly = ["PaidTwice"]            # optional: former names, under which older checkpoints stored the baseline
 
 In the expressions below, S, T and U are record sources, written `FOLDER[/PROCESS]:KIND` as in `[view]`. F and G are
@@ -42,12 +42,12 @@ import msgspec
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.view import COMPARISON, Source, parse_source, source_errors
 
-NAME = re.compile(r"[A-Z][A-Za-z]{3,29}\Z")
+NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.:-]{0,39}\Z")
 _PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
-_CONDITION = re.compile(r"([a-z_]+) ?(>=|<=|==|!=|>|<|=) ?(\S+)\Z")
+_CONDITION = re.compile(r"([a-z_][a-z0-9_]*) ?(>=|<=|==|!=|>|<|=) ?(\S+)\Z")
 _SOURCE = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
-_FIELD = r"(?P<field>[a-z_]+)"
-_BY = r"(?P<by>[a-z_,]+)"
+_FIELD = r"(?P<field>[a-z_][a-z0-9_]*)"
+_BY = r"(?P<by>[a-z0-9_,]+)"
 _OTHER_SOURCES = r"(?P<other>\S+:\S+)"
 # Function name -> the syntax of its arguments.
 _FUNCTION_PATTERNS = {
@@ -82,7 +82,7 @@ class Alert(SpecTable, frozen=True, kw_only=True):
     when: str
     lasting_s: float = 0.0
     against: str = ""
-    message: str = msgspec.field(name="say")
+    message: str = msgspec.field(default="current value: {value}", name="say")
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
@@ -132,7 +132,7 @@ def _parse_term(text: str) -> Term:
     )
     return Term(
         text.partition(" ")[0],
-        _source_with_conditions(groups["of"]),
+        parse_conditioned_source(groups["of"]),
         groups.get("field") or "",
         tuple(filter(None, by.split(","))),
         others,
@@ -140,7 +140,8 @@ def _parse_term(text: str) -> Term:
     )
 
 
-def _source_with_conditions(text: str) -> ConditionedSource:
+def parse_conditioned_source(text: str) -> ConditionedSource:
+    """Parse a validated record source with an optional `where` clause."""
     source, _, conditions = text.partition(" where ")
     found = [_CONDITION.match(condition) for condition in conditions.split(" and ") if condition]
     return ConditionedSource(
@@ -152,12 +153,15 @@ def _source_with_conditions(text: str) -> ConditionedSource:
 def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield an alert's validation errors. `processes` includes the backend servers."""
     if not NAME.match(alert.name):
-        yield f"{key}.name: expected a CamelCase name of 4 to 30 letters, such as DuplicateCharges, not {alert.name!r}"
+        yield (
+            f"{key}.name: expected one word of at most 40 letters, digits and _.:- such as Http5xxRate, "
+            f"not {alert.name!r}"
+        )
     yield from expression_errors(f"{key}.is", alert.expression, processes)
     if not COMPARISON.match(alert.when) or not re.search(r"-?[0-9.]+\Z", alert.when):
         yield f"{key}.when: expected a comparison with a number such as '> 1', not {alert.when!r}"
-    if alert.against not in ("", "quiet"):
-        yield f"{key}.against: invalid value {alert.against!r}; use 'quiet' to compare with the baseline, or omit it"
+    if alert.against not in ("", "baseline", "quiet"):
+        yield f"{key}.against: invalid value {alert.against!r}; use 'baseline' to compare with the baseline, or omit it"
     if alert.lasting_s < 0:
         yield f"{key}.lasting_s: expected 0 or more, not {alert.lasting_s:g}"
     for name in _PLACEHOLDER.findall(alert.message):
@@ -177,10 +181,15 @@ def _term_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[st
     if match is None:
         yield f"{key}: invalid metric expression {text!r} (functions: {', '.join(_FUNCTION_PATTERNS)})"
         return
-    source, _, conditions = match["of"].partition(" where ")
-    for source_text in (source, *(match.groupdict().get("other") or "").split(",")):
-        if source_text:
-            yield from source_errors(key, source_text, processes)
+    yield from conditioned_source_errors(key, match["of"], processes)
+    for source_text in filter(None, (match.groupdict().get("other") or "").split(",")):
+        yield from source_errors(key, source_text, processes)
+
+
+def conditioned_source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield the validation errors of a record source with an optional `where` clause."""
+    source, _, conditions = text.partition(" where ")
+    yield from source_errors(key, source, processes)
     for condition in conditions.split(" and ") if conditions else ():
         if not _CONDITION.match(condition):
             yield f"{key}: expected a condition such as 'left > 0', not {condition!r}"

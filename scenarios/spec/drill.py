@@ -2,14 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Literal
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final, Literal
 
 import msgspec
 
-from scenarios.spec.alerts import Alert, alert_errors, expression_errors
+from scenarios.spec.alerts import Alert, alert_errors, conditioned_source_errors, expression_errors
 from scenarios.spec.diagnoses import Diagnosis, build_diagnoses, diagnosis_errors
 from scenarios.spec.parts import SpecTable, duplicate_errors
+
+FAULTED: Final = "faulted"  # the value of `gap` that stands for every process that a fault interrupted
+# Standard key -> released key, for `[drill]` and `[[drill.alert]]`. A spec may use either.
+DRILL_KEY_ALIASES: Final = {
+    "alert_descriptions": "alerts",
+    "baseline": "before",
+    "evidence_logs": "shown_by",
+    "fixing_actions": "right_actions",
+    "mitigating_actions": "relieving",
+    "harmful_actions": "harmful",
+    "key_evidence": "telltale",
+    "target_ack_s": "par_detect_s",
+    "target_recover_s": "par_recover_s",
+}
+ALERT_KEY_ALIASES: Final = {"message": "say", "for_s": "lasting_s"}
 
 
 class ServedMetric(SpecTable, frozen=True):
@@ -57,46 +72,77 @@ class ServiceOverview(SpecTable, frozen=True, kw_only=True):
 
 
 class ImpactUnit(SpecTable, frozen=True, kw_only=True):
-    """The `[drill.impact]` table: the customer impact of a batch in business units.
+    """The `[drill.impact]` table: the customer impact of a batch in business units. By default, it counts violations.
 
     Attributes:
         one: The unit in the singular, such as "order charged twice".
         many: The unit in the plural.
-        rule: Count only the violations of this oracle rule; by default, count all violations.
+        rule: Count only the violations of this oracle rule.
+        distinct: Count violations that have the same first subject, such as an order, only once.
         oracle_metric: Take the count from this metric of the oracle instead.
+        expression: Take the count from this metric expression instead.
     """
 
     one: str
     many: str
     rule: str = ""
+    distinct: bool = False
     oracle_metric: str = ""
+    expression: str = msgspec.field(default="", name="is")
 
 
-class EvidenceRule(SpecTable, frozen=True, kw_only=True):
-    """A `[[drill.evidence]]` table: log lines that show the root cause, besides those that the oracle cites.
+class RecordSelection(SpecTable, frozen=True, kw_only=True):
+    """The keys that select records, in the order in which they apply.
 
     Attributes:
         source: The records, as in alerts: `FOLDER[/PROCESS]:KIND`, optionally with `where` conditions.
+        violating: Keep only records in which this field names a subject of a violation, such as an order.
+        faulted: Keep only records in which this field names a process that was paused, killed, stopped or skewed.
+        cited: Keep only records that the oracle cites.
+        when: Keep only records written during the workload, during an injected fault, or after the first fault began.
+        first: Keep only this many records, the earliest ones.
+        last: Keep only this many records, the latest ones.
+        per: Apply `first` and `last` separately for each value of this field.
+    """
+
+    source: str = msgspec.field(default="", name="of")
+    violating: str = ""
+    faulted: str = ""
+    cited: bool = False
+    when: Literal["always", "workload", "during_fault", "after_fault"] = "always"
+    first: int = 0
+    last: int = 0
+    per: str = ""
+
+
+class EvidenceRule(RecordSelection, frozen=True, kw_only=True):
+    """A `[[drill.evidence]]` table: log lines that show the root cause, besides those that the oracle cites.
+
+    Attributes:
+        gap: Instead of `source`: the lines on either side of this process's longest log gap. "faulted" selects the
+            lines on either side of every injected pause, kill and stop.
         shows: What such a line shows, for the debrief.
     """
 
-    source: str = msgspec.field(name="of")
+    gap: str = ""
     shows: str = ""
 
 
-class DetailQuestion(SpecTable, frozen=True, kw_only=True):
+class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
     """The `[drill.detail]` table: the part of a diagnosis that only the records show, such as a node or a key.
 
     Attributes:
         question: What the trainee is asked. It must not reveal the root cause.
-        source: The records that hold the answers, as in alerts. By default, the answers are the subjects of the
-            oracle's violations.
-        field: The field of those records whose values are the correct answers.
+        field: With `source`: the field of the selected records whose values are the correct answers.
+        answer: Without `source`: the correct answers are the first subject of each violation, the processes that
+            were paused, killed, stopped or skewed, the links that had a fault, or the release that caused the incident.
+        rule: Take subjects only from the violations of this oracle rule.
     """
 
     question: str
-    source: str = msgspec.field(default="", name="of")
     field: str = "process"
+    answer: Literal["subject", "faulted", "link", "release"] = "subject"
+    rule: str = ""
 
 
 class ActionItem(SpecTable, frozen=True, kw_only=True):
@@ -115,7 +161,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
 
     A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
-    A batch is one run of the service's workload during the drill.
+    All other keys are optional. A batch is one run of the service's workload during the drill.
 
     Attributes:
         alert_descriptions: Descriptions of the alerts, for display before anything runs.
@@ -131,12 +177,13 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         key_evidence: The observation that identifies the root cause.
         reference: Sources and further reading.
         target_detect_s: The target time to acknowledge the page.
-        target_recover_s: The target time to recover. Scoring allows `RECOVERY_TARGET_FACTOR` times as long.
+        target_recover_s: The target time to recover.
         trigger: The event that started the incident, as one sentence for the post-mortem.
         severity: The severity that the incident deserves, from 1 (most severe) to 3.
+        cited_evidence: Whether the lines that the oracle cites count as evidence.
     """
 
-    alert_descriptions: tuple[str, ...] = msgspec.field(name="alerts")
+    alert_descriptions: tuple[str, ...] = msgspec.field(default=(), name="alerts")
     alert_rules: tuple[Alert, ...] = msgspec.field(default=(), name="alert")
     baseline_variant: Literal["broken", "cured"] = msgspec.field(default="broken", name="before")
     served: ServedMetric | None = None
@@ -144,20 +191,21 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     diagnoses: tuple[Diagnosis, ...] = msgspec.field(default=(), name="diagnosis")
     wrong: tuple[str, ...] = ()
     right: str = ""
-    fixing_actions: tuple[str, ...] = msgspec.field(name="right_actions")
+    fixing_actions: tuple[str, ...] = msgspec.field(default=(), name="right_actions")
     mitigating_actions: tuple[str, ...] = msgspec.field(default=(), name="relieving")
     harmful_actions: tuple[str, ...] = msgspec.field(default=(), name="harmful")
-    key_evidence: str = msgspec.field(name="telltale")
-    hints: tuple[str, str, str]
-    lesson: str
-    reference: str
-    target_detect_s: float = msgspec.field(name="par_detect_s")
-    target_recover_s: float = msgspec.field(name="par_recover_s")
+    key_evidence: str = msgspec.field(default="", name="telltale")
+    hints: tuple[str, ...] = ()
+    lesson: str = ""
+    reference: str = ""
+    target_detect_s: float = msgspec.field(default=30.0, name="par_detect_s")
+    target_recover_s: float = msgspec.field(default=60.0, name="par_recover_s")
     service: ServiceOverview | None = None
     trigger: str = ""
     severity: Literal[1, 2, 3] = 2
     impact: ImpactUnit | None = None
     evidence: tuple[EvidenceRule, ...] = ()
+    cited_evidence: bool = True
     detail: DetailQuestion | None = None
     action_items: tuple[ActionItem, ...] = msgspec.field(default=(), name="action_item")
 
@@ -174,8 +222,13 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, right=self.root_cause.text, wrong=wrong)
 
 
-def drill_errors(drill: DrillSpec, processes: tuple[str, ...]) -> Iterator[str]:
-    """Validate `[drill]`. `processes` names the incident's processes and backend servers."""
+def drill_errors(
+    drill: DrillSpec, processes: tuple[str, ...], assignments: Collection[str] | None = None
+) -> Iterator[str]:
+    """Validate `[drill]`.
+
+    `processes` names the incident's processes and backend servers, and `assignments` every valid `SETTING=VALUE`.
+    """
     yield from diagnosis_errors(drill.diagnoses, drill.right, drill.wrong)
     yield from duplicate_errors("drill.alert", (alert.name for alert in drill.alert_rules))
     for i, alert in enumerate(drill.alert_rules):
@@ -184,3 +237,97 @@ def drill_errors(drill: DrillSpec, processes: tuple[str, ...]) -> Iterator[str]:
         yield from expression_errors("drill.served.is", drill.served.expression, processes)
         if drill.served.fixed <= 0:
             yield f"drill.served.cured: expected a positive number, not {drill.served.fixed:g}"
+    for key, target_s in (("par_detect_s", drill.target_detect_s), ("par_recover_s", drill.target_recover_s)):
+        if target_s <= 0:
+            yield f"drill.{key}: expected a positive number, not {target_s:g}"
+    if drill.service is not None:
+        yield from _service_errors(drill.service, processes)
+    if drill.impact is not None:
+        yield from _impact_errors(drill.impact, processes)
+    for i, rule in enumerate(drill.evidence):
+        yield from _evidence_errors(f"drill.evidence[{i}]", rule, processes)
+    if drill.detail is not None:
+        yield from _detail_errors(drill.detail, drill.baseline_variant, processes)
+    for i, item in enumerate(drill.action_items):
+        yield from _action_item_errors(f"drill.action_item[{i}]", item, assignments)
+    if not drill.cited_evidence and not drill.evidence:
+        yield "drill.cited_evidence: false requires at least one [[drill.evidence]] table"
+
+
+def _action_item_errors(key: str, item: ActionItem, assignments: Collection[str] | None) -> Iterator[str]:
+    yield from _empty_text_errors(f"{key}.text", item.text)
+    for setting in item.settings:
+        if assignments is not None and setting not in assignments:
+            yield _unknown_value_error(f"{key}.settings", "setting", setting, sorted(assignments))
+
+
+def _unknown_value_error(key: str, noun: str, value: str, valid: Iterable[str]) -> str:
+    return f"{key}: unknown {noun} {value!r} (choose from {', '.join(valid)})"
+
+
+def _empty_text_errors(key: str, text: str) -> Iterator[str]:
+    if not text.strip():
+        yield f"{key}: must not be empty"
+
+
+def _service_errors(service: ServiceOverview, processes: tuple[str, ...]) -> Iterator[str]:
+    names = [component.name for component in service.components]
+    yield from _empty_text_errors("drill.service.name", service.name)
+    yield from duplicate_errors("drill.service.component", names)
+    owners: dict[str, str] = {}
+    for i, component in enumerate(service.components):
+        key = f"drill.service.component[{i}]"
+        for process in component.processes:
+            if process not in processes:
+                yield _unknown_value_error(f"{key}.processes", "process", process, processes)
+            elif owners.setdefault(process, component.name) != component.name:
+                yield f"{key}.processes: {process!r} already belongs to the component {owners[process]!r}"
+        for dependency in component.calls:
+            if dependency not in names:
+                yield _unknown_value_error(f"{key}.calls", "component", dependency, names)
+    if service.metric is not None:
+        yield from expression_errors("drill.service.metric.is", service.metric.expression, processes)
+
+
+def _impact_errors(impact: ImpactUnit, processes: tuple[str, ...]) -> Iterator[str]:
+    yield from _empty_text_errors("drill.impact.one", impact.one)
+    yield from _empty_text_errors("drill.impact.many", impact.many)
+    if impact.expression:
+        yield from expression_errors("drill.impact.is", impact.expression, processes)
+    if sum(map(bool, (impact.rule or impact.distinct, impact.oracle_metric, impact.expression))) > 1:
+        yield "drill.impact: choose one way to count: `rule` and `distinct`, `oracle_metric`, or `is`"
+
+
+def _selection_errors(key: str, selection: RecordSelection, processes: tuple[str, ...]) -> Iterator[str]:
+    if not selection.source:
+        for option in msgspec.structs.fields(RecordSelection):
+            if getattr(selection, option.name) != option.default:
+                yield f"{key}.{option.encode_name}: applies only to the records of `of`; add `of` or remove this key"
+        return
+    yield from conditioned_source_errors(f"{key}.of", selection.source, processes)
+    for name, count in (("first", selection.first), ("last", selection.last)):
+        if count < 0:
+            yield f"{key}.{name}: expected a positive number, not {count}"
+    if selection.per and not (selection.first or selection.last):
+        yield f"{key}.per: applies only to `first` and `last`; add one of them or remove this key"
+
+
+def _evidence_errors(key: str, rule: EvidenceRule, processes: tuple[str, ...]) -> Iterator[str]:
+    if bool(rule.source) == bool(rule.gap):
+        yield f"{key}: expected exactly one of the keys `of` and `gap`"
+    if rule.gap and rule.gap not in (FAULTED, *processes):
+        yield _unknown_value_error(f"{key}.gap", "process", rule.gap, (FAULTED, *processes))
+    yield from _selection_errors(key, rule, processes)
+
+
+def _detail_errors(detail: DetailQuestion, baseline_variant: str, processes: tuple[str, ...]) -> Iterator[str]:
+    yield from _empty_text_errors("drill.detail.question", detail.question)
+    yield from _selection_errors("drill.detail", detail, processes)
+    if detail.source and detail.answer != "subject":
+        yield "drill.detail.answer: cannot be combined with `of`; remove one of them"
+    if not detail.source and detail.field != "process":
+        yield "drill.detail.field: applies only to the records of `of`; add `of` or remove this key"
+    if detail.rule and (detail.source or detail.answer != "subject"):
+        yield 'drill.detail.rule: applies only to answer = "subject"; remove this key'
+    if detail.answer == "release" and baseline_variant == "broken":
+        yield 'drill.detail.answer: "release" requires an incident that a release starts; set baseline = "fixed"'

@@ -12,7 +12,7 @@ from tests.scenarios.spec.test_model import TEXT
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ('name = "DuplicateCharges"', 'name = "paid twice"', "name: expected a CamelCase name"),
+        ('name = "DuplicateCharges"', 'name = "paid twice"', "name: expected one word"),
         (
             'is = "surplus',
             'is = "surplice',

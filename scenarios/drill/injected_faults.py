@@ -1,0 +1,128 @@
+"""Reads the faults that an incident's spec injected into a run, and describes them for the post-mortem.
+
+Manual faults (the instructor's injections and the trainee's restarts) are omitted: the drill's journal lists them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import msgspec
+
+from scenarios.drill.ground_truth import InjectedFault
+from scenarios.records import Line, Records, RunParams
+from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
+from scenarios.spec.links import crossing_pairs, parse_link_target
+from scenarios.spec.parts import duration_ms
+
+INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")
+_SIMULTANEOUS_MS = 100
+_NAMES_SHOWN_MAX = 8
+
+
+class FaultPeriod(msgspec.Struct, frozen=True):
+    """The time during which one fault was in effect.
+
+    Attributes:
+        until_ns: None if the fault lasted until the workload ended.
+        processes: The processes that it affected; empty for a link fault.
+        hits: The number of requests that a failpoint delay or a response fault affected.
+    """
+
+    fault: Fault
+    from_ns: int
+    until_ns: int | None
+    processes: tuple[str, ...]
+    hits: int
+
+    def covers(self, at_ns: int) -> bool:
+        return self.from_ns <= at_ns and (self.until_ns is None or at_ns <= self.until_ns)
+
+    @property
+    def links(self) -> list[str]:
+        """The affected links, each written `A > B`, or `A | B` if both directions are affected."""
+        sides = parse_link_target(self.fault.target)
+        if sides is None:
+            return []
+        pairs = crossing_pairs(sides, lambda name: (name,))
+        return sorted({" > ".join(pair) if sides.one_way else " | ".join(sorted(pair)) for pair in pairs})
+
+
+def read_fault_periods(faults: Sequence[Fault], records: Records) -> list[FaultPeriod]:
+    """Return the periods of the spec's `faults` that took effect in a run, in order of their start."""
+    by_step: dict[int, list[Line]] = {}
+    for line in records.fault_log():
+        if 0 <= line["step"] < len(faults) and line["phase"] != "chosen":
+            by_step.setdefault(line["step"], []).append(line)
+    ended_ns = records.ended_ns()
+    periods = [_build_period(faults[step], lines, ended_ns) for step, lines in by_step.items()]
+    return [period for period in periods if period.hits or period.fault.do not in RESPONSE_FAULTS]
+
+
+def _build_period(fault: Fault, lines: list[Line], ended_ns: int) -> FaultPeriod:
+    ends = (line["mono_ns"] for line in lines if line["phase"] == "ended" and line["mono_ns"] < ended_ns)
+    processes = () if fault.do in LINK_FAULTS else tuple(lines[0].get("who") or (lines[0]["target"],))
+    hits = sum(line["phase"] == "hit" for line in lines)
+    return FaultPeriod(fault, lines[0]["mono_ns"], next(ends, None), processes, hits)
+
+
+def describe_faults(periods: Sequence[FaultPeriod], records: Records, batch_began_ns: int) -> Iterator[InjectedFault]:
+    """Describe each fault. Repeats of a fault, on the same process or on others, share the entry of the first."""
+    params = records.params()
+    groups: dict[str, list[FaultPeriod]] = {}
+    for period in periods:
+        groups.setdefault(_describe(period, "", params), []).append(period)
+    for group in groups.values():
+        processes = list(dict.fromkeys(name for period in group for name in period.processes))
+        text = _describe(group[0], _list_processes(processes), params)
+        spread_ms = (group[-1].from_ns - group[0].from_ns) / 1e6
+        if len(group) > 1 and len({period.processes for period in group}) == 1:
+            text += f" ({len(group)} times within {_format_ms(spread_ms)})"
+        elif spread_ms > _SIMULTANEOUS_MS:
+            text += f" (one after another, within {_format_ms(spread_ms)})"
+        yield InjectedFault(round(max(0, group[0].from_ns - batch_began_ns) / 1e9, 1), text)
+
+
+def _list_processes(names: list[str]) -> str:
+    if len(names) > _NAMES_SHOWN_MAX:
+        return f"{len(names)} processes ({names[0]} to {names[-1]})"
+    return ", ".join(names)
+
+
+def _describe(period: FaultPeriod, who: str, params: RunParams) -> str:
+    settings = params.settings
+    scale = params.scale
+    fault = period.fault
+    duration = _format_ms(duration_ms(fault.ms, settings, scale))
+    lasting = " until the end of the batch" if period.until_ns is None else f" for {duration}"
+    link = _describe_link(fault.target)
+    responses = f"{period.hits} response{'' if period.hits == 1 else 's'}"
+    descriptions = {
+        "pause": f"{who} paused{lasting}",
+        "kill": f"{who} crashed (SIGKILL), down{lasting}",
+        "term": f"{who} shut down (SIGTERM), down{lasting}",
+        "restart": f"{who} restarted",
+        "delay": f"{who} stalled for {duration} in {period.hits} request{'' if period.hits == 1 else 's'}",
+        "skew": f"clock of {who} {_format_ms(abs(fault.skew_ms) * scale)} {'ahead' if fault.skew_ms > 0 else 'behind'}",
+        "cut": f"network partition {link}{lasting}",
+        "slow": f"{_format_ms(duration_ms(fault.delay_ms, settings, scale))} of added latency {link}{lasting}",
+        "loss": f"{fault.percent:g}% packet loss {link}{lasting}",
+        "reset": f"connections reset {link}",
+        "drop_response": f"{responses} lost for requests {link}",
+        "hold_response": f"{responses} delayed by {duration} for requests {link}",
+    }
+    return descriptions[fault.do]
+
+
+def _describe_link(target: str) -> str:
+    sides = parse_link_target(target)
+    if sides is None:
+        return ""
+    groups = [group[0] if len(group) == 1 else f"{{{', '.join(group)}}}" for group in sides.groups]
+    if sides.one_way:
+        return f"from {groups[0]} to {groups[1]}"
+    return f"between {', '.join(groups[:-1])} and {groups[-1]}"
+
+
+def _format_ms(ms: float) -> str:
+    return f"{round(ms / 1000, 1):g} s" if ms >= 1000 else f"{ms:.0f} ms"

@@ -1,0 +1,233 @@
+"""Computes a batch's `GroundTruth` from a finished run and the `[drill]` tables of its spec.
+
+Invariant: evidence and the records behind a detail are lines that the trainee can see.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
+from pathlib import Path
+
+from scenarios.catalog import load_incident
+from scenarios.drill.ground_truth import EvidenceExample, GroundTruth
+from scenarios.drill.injected_faults import INTERRUPTING_FAULTS, describe_faults, read_fault_periods
+from scenarios.drill.observer import observe_run
+from scenarios.records import Evidence, Records, RecordsDamaged
+from scenarios.records.outcome import Outcome
+from scenarios.spec.alerts import parse_conditioned_source, parse_terms
+from scenarios.spec.drill import FAULTED, DetailQuestion, EvidenceRule, ImpactUnit, RecordSelection
+from scenarios.spec.model import IncidentSpec
+from scenarios.spec.view import field, format_value
+from scenarios.verdict.metrics import SourceRecord, evaluate_metric, matches_source, read_record
+
+LineId = tuple[str, int]  # a log file such as "ledger/payd", and a line number
+
+
+def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
+    """Return the facts of a finished run. A run that failed, or whose records are damaged, has none.
+
+    This reads all of the run's records, so call it in a thread.
+    """
+    if outcome.verdict == "ERROR":
+        return GroundTruth()
+    try:
+        return TruthResolver(spec, outcome).resolve()
+    except RecordsDamaged:
+        return GroundTruth()
+
+
+class TruthResolver:
+    """Evaluates the evidence, detail and impact tables of a spec against one run."""
+
+    def __init__(self, spec: IncidentSpec, outcome: Outcome) -> None:
+        self._spec = spec
+        self._outcome = outcome
+        self._records = Records(Path(outcome.run_dir))
+        self._observation = observe_run(Path(outcome.run_dir), spec)
+        self._lines = self._read_visible_lines()
+        self._violations = self._read_all_violations()
+        self._periods = read_fault_periods(spec.faults, self._records)
+        self._subjects = {subject for violation in self._violations for subject in violation.subjects or ()}
+        self._faulted = {name for period in self._periods if period.fault.do != "delay" for name in period.processes}
+        self._cited = set(_parse_citations(self._violations)) & self._lines.keys()
+
+    def _read_visible_lines(self) -> dict[LineId, SourceRecord]:
+        """Return the record of each visible log line, in time order."""
+        files = {file: self._records.process_records(*file.split("/")) for file in self._observation.files}
+        lines = {}
+        for line in self._observation.lines:
+            folder, _, process = line.file.partition("/")
+            lines[line.file, line.number] = read_record(folder, process, files[line.file][line.number - 1].data)
+        return lines
+
+    def _read_all_violations(self) -> tuple[Evidence, ...]:
+        """Return every violation. An outcome holds only the first ones, so the oracle may have to run again."""
+        violations = self._outcome.violations
+        if violations.count == len(violations.evidence):
+            return violations.evidence
+        return load_incident(self._spec.slug).oracle.judge(self._records, self._records.params()).violations
+
+    def resolve(self) -> GroundTruth:
+        drill = self._spec.drill
+        if not self._violations and not self._periods:  # a healthy run shows nothing about the incident
+            return GroundTruth(impact=None if drill.impact is None else 0)
+        selected = [(rule, self.select_evidence(rule)) for rule in drill.evidence]
+        evidence = {line for _, lines in selected for line in lines}
+        if drill.cited_evidence:
+            evidence |= self._cited
+        if not drill.evidence:
+            evidence.update(self._find_default_evidence())
+        return GroundTruth(
+            evidence=_group_by_file(evidence),
+            details=() if drill.detail is None else tuple(dict.fromkeys(self._find_details(drill.detail))),
+            impact=None if drill.impact is None else self._count_impact(drill.impact),
+            faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
+            examples=tuple(EvidenceExample(*lines[0], rule.shows) for rule, lines in selected if lines and rule.shows),
+        )
+
+    # ---- evidence
+
+    def select_evidence(self, rule: EvidenceRule) -> list[LineId]:
+        """Return the lines that one `[[drill.evidence]]` table selects."""
+        if rule.gap == FAULTED:
+            return list(self._find_lines_around_faults())
+        if rule.gap:
+            return list(self._find_lines_around_longest_gap(rule.gap))
+        return self._select(rule)
+
+    def _find_default_evidence(self) -> Iterator[LineId]:
+        """Yield the evidence of a spec without evidence tables, in addition to the lines that the oracle cites.
+
+        These are the lines around each process fault, and the lines about a violation's subject in the files of
+        `evidence_logs`. If the oracle cites no visible line, the records that the alerts measure count as well.
+        """
+        drill = self._spec.drill
+        yield from self._find_lines_around_faults()
+        if not self._violations:
+            return
+        sources = [term.of for alert in drill.alert_rules for term in parse_terms(alert.expression)]
+        for (file, number), record in self._lines.items():
+            is_about_violation = file.startswith(drill.evidence_logs) and self._mentions_subject(record)
+            if is_about_violation or (not self._cited and any(matches_source(source, record) for source in sources)):
+                yield file, number
+
+    def _mentions_subject(self, record: SourceRecord) -> bool:
+        payload = record.line.get("value")
+        fields = record.line | (payload if isinstance(payload, dict) else {})
+        return any(isinstance(value, str) and value in self._subjects for value in fields.values())
+
+    def _find_lines_around_faults(self) -> Iterator[LineId]:
+        for period in self._periods:
+            if period.fault.do in INTERRUPTING_FAULTS:
+                for process in period.processes:
+                    yield from self._find_lines_around(process, period.from_ns)
+
+    def _find_lines_around_longest_gap(self, process: str) -> Iterator[LineId]:
+        times = [record.at_ns for record in self._lines.values() if record.process == process]
+        if len(times) > 1:
+            gap_began_ns, _ = max(pairwise(times), key=lambda gap: gap[1] - gap[0])
+            yield from self._find_lines_around(process, gap_began_ns)
+
+    def _find_lines_around(self, process: str, at_ns: int) -> Iterator[LineId]:
+        """Yield the last line up to `at_ns` and the first line after it, for each log file of a process."""
+        before: dict[str, LineId] = {}
+        after: dict[str, LineId] = {}
+        for line, record in self._lines.items():
+            if record.process != process:
+                continue
+            if record.at_ns <= at_ns:
+                before[record.folder] = line
+            else:
+                after.setdefault(record.folder, line)
+        yield from before.values()
+        yield from after.values()
+
+    # ---- record selection
+
+    def _select(self, selection: RecordSelection) -> list[LineId]:
+        """Return the selected lines in time order."""
+        source = parse_conditioned_source(selection.source)
+        groups: dict[str, list[LineId]] = {}
+        for line, record in self._lines.items():
+            if matches_source(source, record) and self._passes_filters(selection, line):
+                groups.setdefault(format_value(_field_values(record, selection.per)), []).append(line)
+        kept = {line for group in groups.values() for line in _keep_ends(group, selection.first, selection.last)}
+        return [line for line in self._lines if line in kept]
+
+    def _passes_filters(self, selection: RecordSelection, line: LineId) -> bool:
+        record = self._lines[line]
+        if selection.violating and self._subjects.isdisjoint(_field_values(record, selection.violating)):
+            return False
+        if selection.faulted and self._faulted.isdisjoint(_field_values(record, selection.faulted)):
+            return False
+        if selection.cited and line not in self._cited:
+            return False
+        match selection.when:
+            case "workload":
+                return self._observation.began_ns <= record.at_ns <= self._observation.ended_ns
+            case "during_fault":
+                return any(period.covers(record.at_ns) for period in self._periods)
+            case "after_fault":
+                return any(period.from_ns <= record.at_ns for period in self._periods)
+        return True
+
+    # ---- detail and impact
+
+    def _find_details(self, detail: DetailQuestion) -> Iterable[str]:
+        if detail.source:
+            return (value for line in self._select(detail) for value in _field_values(self._lines[line], detail.field))
+        match detail.answer:
+            case "subject":
+                return (violation.subjects[0] for violation in self._violations_of(detail.rule) if violation.subjects)
+            case "faulted":
+                return sorted(self._faulted)
+            case "link":
+                return (link for period in self._periods for link in period.links)
+        return ()  # the drill's plan has the release ids
+
+    def _violations_of(self, rule: str) -> list[Evidence]:
+        """Return the violations of an oracle rule, or all violations if `rule` is empty."""
+        return [violation for violation in self._violations if rule in ("", violation.rule)]
+
+    def _count_impact(self, unit: ImpactUnit) -> int | None:
+        if not self._violations:
+            return 0
+        if unit.expression:
+            return max(0, round(evaluate_metric(unit.expression, self._records)))
+        if unit.oracle_metric:
+            value = self._outcome.metrics.get(unit.oracle_metric)
+            return None if value is None else round(value)
+        violations = self._violations_of(unit.rule)
+        if unit.distinct:
+            return len({(violation.subjects or (violation.text,))[0] for violation in violations})
+        return len(violations)
+
+
+def _parse_citations(violations: Iterable[Evidence]) -> Iterator[LineId]:
+    for violation in violations:
+        for location in violation.records:
+            file, _, number = location.partition(".jsonl:")
+            if number.isdigit():
+                yield file, int(number)
+
+
+def _field_values(record: SourceRecord, name: str) -> list[str]:
+    """Return a field's value, or each item of a list, as text. "process" is the process that wrote the record."""
+    value = record.process if name == "process" else field(record.line, name)
+    if value is None:
+        return []
+    return [format_value(item) for item in (value if isinstance(value, list) else [value])]
+
+
+def _keep_ends(lines: list[LineId], first: int, last: int) -> list[LineId]:
+    if not first and not last:
+        return lines
+    return lines[:first] + (lines[-last:] if last else [])
+
+
+def _group_by_file(lines: Iterable[LineId]) -> dict[str, tuple[int, ...]]:
+    numbers: dict[str, list[int]] = {}
+    for file, number in sorted(lines):
+        numbers.setdefault(file, []).append(number)
+    return {file: tuple(found) for file, found in numbers.items()}
