@@ -1,8 +1,11 @@
 """Parses the trainee's commands, which are typed at the on-call console or read from a drill script:
 
     at 6 ack                             # seconds after the page
-    at 20 pin history/w1                 # pin a log file as evidence
+    at 8 severity 2
+    at 10 update Investigating           # a status update
+    at 20 pin ledger/payd order-1003     # pin the latest line with this phrase, or a line by id: 4:ledger/payd:12
     at 25 diagnose expired_lock          # a root cause's id or letter, or a phrase unique to its text
+    at 26 detail w1                      # the answer to the incident's detail question
     at 27 note w1 paused with the lock   # the summary of the post-mortem
     at 28 hint                           # each hint costs points
     at 30 mitigate fencing on            # change a setting of the service
@@ -46,6 +49,10 @@ class Verb(StrEnum):
     MITIGATE = "set"
     RESTART = "restart"
     RESOLVE = "over"
+    UNPIN = "unpin"
+    DETAIL = "detail"
+    SEVERITY = "severity"
+    UPDATE = "update"
 
 
 VERBS = tuple(verb.value for verb in Verb)
@@ -57,6 +64,7 @@ _ALIASES = {
     "acknowledge": Verb.ACKNOWLEDGE.value,
     "mitigate": Verb.MITIGATE.value,
     "resolve": Verb.RESOLVE.value,
+    "sev": Verb.SEVERITY.value,
     "answers": "causes",
     "logs": "log",
     "grep": "find",
@@ -66,7 +74,28 @@ _LINE = re.compile(
     r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
 )
 _COMMENT = re.compile(r"(?:^|\s)#.*")
-_PIN = re.compile(rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9]*\Z")
+_LOG_FILE = rf"(?:{'|'.join(KIND_FIELD_BY_FOLDER)})/[a-z][a-z0-9_-]*"
+_LINE_ID = re.compile(rf"([0-9]{{1,9}}):({_LOG_FILE}):([0-9]{{1,9}})")
+_SEVERITY = re.compile(r"(?:sev[ -]?)?([123])", re.IGNORECASE)
+_SEVERITY_COMMAND = re.compile(r"sev-?[0-9]+", re.IGNORECASE)
+TEXT_CHARS_MAX = 500  # of a detail or a status update
+
+
+class LineId(msgspec.Struct, frozen=True):
+    """Identifies a log line by its batch, its file and its 1-based position in that file."""
+
+    batch: int
+    file: str
+    number: int
+
+    def __str__(self) -> str:
+        return f"{self.batch}:{self.file}:{self.number}"
+
+    @classmethod
+    def parse(cls, text: str) -> LineId | None:
+        """Parse `4:ledger/payd:12`. Return None for any other text."""
+        match = _LINE_ID.fullmatch(text)
+        return cls(int(match[1]), match[2], int(match[3])) if match else None
 
 
 class DrillAction(msgspec.Struct, frozen=True):
@@ -74,7 +103,8 @@ class DrillAction(msgspec.Struct, frozen=True):
 
     Attributes:
         verb: The value of a `Verb`.
-        argument: A log file, the text of a root cause, "SETTING=VALUE", a process, a note, or the text of a hint.
+        argument: The text of a root cause, "SETTING=VALUE", a process, a severity or free text. For a pin, a `LineId`,
+            a log file, or a log file and a phrase, which the console replaces with a `LineId`.
         at_s: In a script, the seconds after the first page at which to perform the action.
         batch: In a script, the batch at whose start to perform the action instead; 0 for none.
         root_cause_id: For a diagnosis, the id of the chosen root cause.
@@ -92,6 +122,15 @@ class DrillAction(msgspec.Struct, frozen=True):
             force_setattr(self, "root_cause_id", self.argument)
 
 
+def is_basic_script(script: Sequence[DrillAction]) -> bool:
+    """Return whether a script uses only the commands that existed under scoring rules 1."""
+    return bool(script) and not any(
+        action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
+        or (action.verb == Verb.PIN and not re.fullmatch(_LOG_FILE, action.argument))
+        for action in script
+    )
+
+
 class InvalidAction(UsageError):
     """An invalid command. `column` is the 1-based position of the error in its line."""
 
@@ -102,6 +141,8 @@ class InvalidAction(UsageError):
 
 def resolve_alias(word: str) -> str:
     """Lowercase a typed command, and replace an alias with what it stands for, such as `ack` with its `Verb`."""
+    if _SEVERITY_COMMAND.fullmatch(word):
+        return Verb.SEVERITY.value
     return _ALIASES.get(word.lower(), word.lower())
 
 
@@ -111,9 +152,12 @@ def command_name(word: str) -> str:
     return _COMMAND_NAMES.get(verb, verb)
 
 
-def parse_drill_script(text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice]) -> tuple[DrillAction, ...]:
+def parse_drill_script(
+    text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former: Sequence[Choice] = ()
+) -> tuple[DrillAction, ...]:
     """Parse the script `name`. Raise `UsageError` with one line per invalid command.
 
+    `former` holds the root causes that earlier releases offered (`Plan.former_choices`), which a script may still name.
     The actions are sorted by `at_s`. It is 0 for `batch N` actions, so they stay at the front, in file order.
     """
     actions = list[DrillAction]()
@@ -122,7 +166,7 @@ def parse_drill_script(text: str, name: str, spec: IncidentSpec, choices: Sequen
         command = _COMMENT.sub("", line)
         if command.strip():
             try:
-                actions.append(parse_action(command, spec, choices, scripted=True))
+                actions.append(parse_action(command, spec, choices, scripted=True, former=former))
             except InvalidAction as error:
                 errors.append(f"{name}:{number}:{error.column}: {error}")
     if errors:
@@ -130,7 +174,9 @@ def parse_drill_script(text: str, name: str, spec: IncidentSpec, choices: Sequen
     return tuple(sorted(actions, key=lambda action: action.at_s))
 
 
-def parse_action(line: str, spec: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False) -> DrillAction:
+def parse_action(
+    line: str, spec: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False, former: Sequence[Choice] = ()
+) -> DrillAction:
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _LINE.match(line)
     assert match is not None, "a line with a word in it matches"
@@ -145,9 +191,12 @@ def parse_action(line: str, spec: IncidentSpec, choices: Sequence[Choice], *, sc
         at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
         part = "rest"
         if verb == Verb.DIAGNOSE:
-            choice = _select_choice(match["rest"] or "", choices, scripted=scripted)
+            choice = _select_choice(match["rest"] or "", choices, former, scripted=scripted)
             return DrillAction(verb, choice.text, at_s, batch, choice.id)
-        return DrillAction(verb, _ARGUMENT_PARSERS[verb](match["rest"] or "", spec), at_s, batch)
+        rest = match["rest"] or ""
+        if _SEVERITY_COMMAND.fullmatch(match["verb"]):  # `sev2` is both the command and its argument
+            rest = f"{match['verb']} {rest}".strip()
+        return DrillAction(verb, _ARGUMENT_PARSERS[verb](rest, spec), at_s, batch)
     except UsageError as error:
         raise InvalidAction(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
 
@@ -175,15 +224,21 @@ def _parse_no_argument(rest: str, spec: IncidentSpec) -> str:
     return ""
 
 
-def _parse_log_file(rest: str, spec: IncidentSpec) -> str:
-    """Parse the name of a log file, with or without `.jsonl`."""
-    file = rest.removesuffix(".jsonl")
-    if not _PIN.match(file):
-        raise UsageError(f"pin: expected a log file such as history/w1, not {rest!r}")
-    return file
+def _parse_pin(rest: str, spec: IncidentSpec) -> str:
+    """Parse a `LineId`, or a log file (with or without `.jsonl`) and an optional phrase."""
+    if line_id := LineId.parse(rest):
+        return str(line_id)
+    file, _, phrase = " ".join(rest.split()).partition(" ")
+    file = file.removesuffix(".jsonl")
+    if not re.fullmatch(_LOG_FILE, file):
+        raise UsageError(
+            f"expected a log file such as history/w1 and a phrase, or a line such as 4:history/w1:12, not {rest!r}"
+        )
+    phrase = phrase.strip('"“”')
+    return f"{file} {phrase}".strip()
 
 
-def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> Choice:
+def _select_choice(rest: str, choices: Sequence[Choice], former: Sequence[Choice], *, scripted: bool) -> Choice:
     """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
 
     A script may have been written before a root cause was reworded, so its phrase is matched against the former
@@ -195,18 +250,51 @@ def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> C
         if phrase not in letters:
             raise UsageError(f"diagnose: unknown option {phrase.upper()} (choose from A to {max(letters).upper()})")
         return letters[phrase]
-    by_id = [choice for choice in choices if choice.id == phrase]
-    by_text = [choice for choice in choices if phrase and phrase in choice.text.lower()]
-    by_former_text = [
-        choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)
-    ]
-    for matches in (by_id, by_former_text, by_text) if scripted else (by_id, by_text or by_former_text):
+    by_id, by_text, by_former_text = _match_choices(phrase, choices)
+    searches = [by_id, by_text or by_former_text]
+    if scripted:
+        former_by_id, former_by_text, former_by_former_text = _match_choices(phrase, former)
+        searches = [by_id, former_by_id, former_by_former_text, by_former_text, by_text, by_text or former_by_text]
+    for matches in searches:
         if len(matches) == 1:
             return matches[0]
     count = len(by_text or by_former_text)
     found = f"matches {count} root causes" if count else "matches no root cause"
     options = "; ".join(choice.text for choice in choices)
     raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
+
+
+def _match_choices(phrase: str, choices: Sequence[Choice]) -> tuple[list[Choice], list[Choice], list[Choice]]:
+    """Return the choices that a lowercase phrase matches by id, by text and by a former wording."""
+    return (
+        [choice for choice in choices if choice.id == phrase],
+        [choice for choice in choices if phrase and phrase in choice.text.lower()],
+        [choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)],
+    )
+
+
+def _parse_severity(rest: str, spec: IncidentSpec) -> str:
+    match = _SEVERITY.fullmatch(rest)
+    if match is None:
+        raise UsageError(f"severity: expected 1 (most severe), 2 or 3, not {rest!r}")
+    return match[1]
+
+
+def _parse_detail(rest: str, spec: IncidentSpec) -> str:
+    return _parse_text(rest, "detail", "your answer, such as a node, a key or a release")
+
+
+def _parse_update(rest: str, spec: IncidentSpec) -> str:
+    return _parse_text(rest, "update", "the text of a status update")
+
+
+def _parse_text(rest: str, command: str, expected: str) -> str:
+    text = " ".join(rest.strip('"“”').split())
+    if not text:
+        raise UsageError(f"{command}: expected {expected}")
+    if len(text) > TEXT_CHARS_MAX:
+        raise UsageError(f"{command}: the text has {len(text):,} characters; shorten it to {TEXT_CHARS_MAX}")
+    return text
 
 
 def _parse_note(rest: str, spec: IncidentSpec) -> str:
@@ -219,8 +307,13 @@ def _parse_note(rest: str, spec: IncidentSpec) -> str:
 def _parse_setting(rest: str, spec: IncidentSpec) -> str:
     """Parse `SETTING VALUE`. Errors reveal no more about the incident than the `settings` command does."""
     text, _, value = rest.replace("=", " ").partition(" ")
-    adjustable = tuple(setting for setting in spec.settings if not setting.configures_failure)
-    names = [setting.name for setting in adjustable]
+    # Sorted, because a spec tends to list the fix first.
+    adjustable = tuple(
+        msgspec.structs.replace(setting, values=tuple(sorted(setting.values)))
+        for setting in spec.settings
+        if not setting.configures_failure
+    )
+    names = sorted(setting.name for setting in adjustable)
     if (name := match_name(text, names)) is None:
         problem = f"unknown setting {text!r}{did_you_mean(text, names)}" if text else "expected a setting and a value"
         raise UsageError(f"{problem}; choose from {', '.join(names)}")
@@ -247,7 +340,11 @@ _ARGUMENT_PARSERS: dict[str, Callable[[str, IncidentSpec], str]] = {
     Verb.ACKNOWLEDGE: _parse_no_argument,
     Verb.RESOLVE: _parse_no_argument,
     Verb.HINT: _parse_no_argument,
-    Verb.PIN: _parse_log_file,
+    Verb.PIN: _parse_pin,
+    Verb.UNPIN: _parse_pin,
+    Verb.DETAIL: _parse_detail,
+    Verb.SEVERITY: _parse_severity,
+    Verb.UPDATE: _parse_update,
     Verb.NOTE: _parse_note,
     Verb.MITIGATE: _parse_setting,
     Verb.RESTART: _parse_process,

@@ -30,7 +30,9 @@ def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint
             claimed = _checkpoint_path(path.parent)
             with suppress(FileNotFoundError):  # another terminal claimed it first
                 path.rename(claimed)
-                return ClaimedCheckpoint(claimed, drill.log, drill.resume_state, drill.blind)
+                return ClaimedCheckpoint(
+                    claimed, drill.log, drill.resume_state, drill.blind, drill.trainee, drill.result_file
+                )
     return None
 
 
@@ -42,6 +44,8 @@ def checkpointing(
     *,
     blind: bool,
     resumed: ClaimedCheckpoint | None = None,
+    trainee: str = "",
+    result_file: str = "",
 ) -> Iterator[Path | None]:
     """Write a checkpoint after each drill event and yield its path. `resumed` is the checkpoint being resumed.
 
@@ -52,6 +56,9 @@ def checkpointing(
         yield None
         return
     path = resumed.file if resumed is not None else _checkpoint_path(folder)
+    if resumed is not None:
+        trainee = trainee or resumed.trainee
+        result_file = result_file or resumed.result_file
 
     def write_checkpoint(_: str = "") -> None:
         log = session.log()
@@ -65,6 +72,9 @@ def checkpointing(
                     log,
                     score_drill(log, spec.drill),
                     ended=False,
+                    trainee=trainee,
+                    result_file=result_file,
+                    spec=spec,
                     resume_state=session.resume_state(),
                 ),
             )

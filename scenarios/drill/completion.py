@@ -18,9 +18,13 @@ USAGES = {
     "log": "log PROCESS [TEXT]: show the log of a process",
     "find": "find TEXT: search all logs, for example for an order ID",
     "changes": "changes: list changes made by you or by a release",
-    "pin": "pin FILE: pin a log file as evidence",
+    "pin": "pin FILE PHRASE, or pin BATCH:FILE:LINE: pin a log line as evidence",
+    "unpin": "unpin FILE PHRASE, or unpin BATCH:FILE:LINE: remove a pin",
     "causes": "causes: list the possible root causes",
     "diagnose": "diagnose CAUSE: choose the root cause by letter, ID or a unique phrase",
+    "detail": "detail TEXT: answer the question that completes the diagnosis",
+    "severity": "severity 1|2|3: set the severity (1 is the most severe)",
+    "update": "update TEXT: post a status update",
     "note": "note TEXT: write the summary for the post-mortem",
     "hint": f"hint: show the next hint (costs {HINT_COST} points)",
     "settings": "settings: list the service settings and their values",
@@ -45,11 +49,13 @@ def complete_line(
     if not space:
         return tuple(word for word in USAGES if word.startswith(text.lower()))
     name, has_name, _ = rest.partition(" ")
-    adjustable = {setting.name: setting.values for setting in spec.settings if not setting.configures_failure}
+    adjustable = {setting.name: setting.values for setting in plan.ordered_settings(spec)}
     arguments = {
         "log": processes,
         Verb.RESTART: processes,
         Verb.PIN: files,
+        Verb.UNPIN: files,
+        Verb.SEVERITY: ("1", "2", "3"),
         Verb.DIAGNOSE: tuple("ABCDEFGH"[: len(plan.choice_texts)]),
         Verb.MITIGATE: tuple(f"{name} {value}" for value in adjustable.get(name, ()))
         if has_name

@@ -7,18 +7,20 @@ A batch is one run of the service's workload. It is clean if it had no violation
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import DrillAction, Verb, command_name
+from scenarios.drill.actions import DrillAction, LineId, Verb, command_name
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
-from scenarios.drill.scoring import ActionRecord
+from scenarios.drill.log import ActionOutcome, ActionRecord, current_pins
+from scenarios.drill.observations import ObservedLine
 
 COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
+_VERBS_AFTER_PAGE = (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE, Verb.SEVERITY, Verb.UPDATE)
 
 
 class Console:
@@ -61,20 +63,26 @@ class Console:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         if action.verb == Verb.STATUS:
             return self.status
-        if action.verb in (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE) and not self._journal.paged.is_set():
+        if action.verb in _VERBS_AFTER_PAGE and not self._journal.paged.is_set():
             raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
         effect = ""
+        outcome = ActionOutcome.NONE
         if action.verb == Verb.MITIGATE:
             effect = self._driver.change_setting(action.argument)
         elif action.verb == Verb.RESTART:
+            if any(process.name == action.argument and not process.up for process in self._driver.observe().processes):
+                outcome = ActionOutcome.WAS_DOWN
             effect = self._driver.restart(action.argument)
         elif action.verb == Verb.RESOLVE:
             effect = self._resolve()
         elif action.verb == Verb.HINT:
             action = replace(action, argument=self._next_hint())
         elif action.verb == Verb.PIN:
-            self._check_log_file(action.argument)
-        self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect))
+            target, effect = self._find_pin_target(action.argument)
+            action = replace(action, argument=target)
+        elif action.verb == Verb.UNPIN:
+            action = replace(action, argument=self._find_pin(action.argument))
+        self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect, outcome=outcome))
         return effect
 
     def perform_scripted(self, action: DrillAction) -> None:
@@ -94,6 +102,45 @@ class Console:
         )
         before = [batch for batch in journal.affected if batch.ended_s <= requested_s]
         self.resolve_requested = bool(before) and before[-1].clean
+
+    def _find_pin_target(self, argument: str) -> tuple[str, str]:
+        """Return the line id or file that `pin` names, and the text of the line. Raise `UsageError` if absent."""
+        if line_id := LineId.parse(argument):
+            for _, lines in self._lines_by_batch(line_id.batch):
+                for line in lines:
+                    if (line.file, line.number) == (line_id.file, line_id.number):
+                        return argument, line.text
+            raise UsageError(f"pin: there is no log line {argument}; expected BATCH:FILE:LINE as shown in the log")
+        file, _, phrase = argument.partition(" ")
+        self._check_log_file(file)
+        if not phrase:
+            return file, ""
+        for number, lines in self._lines_by_batch():
+            for line in reversed(lines):
+                if line.file == file and phrase.lower() in line.text.lower():
+                    return str(LineId(number, file, line.number)), line.text
+        raise UsageError(f"pin: no line of {file} contains {phrase!r}; try a shorter phrase")
+
+    def _lines_by_batch(self, only: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
+        """Yield the number and log lines of each batch, newest first, or `only` of the batch with that number."""
+        journal = self._journal
+        if journal.running and journal.current is not None and only in (None, journal.current.number):
+            yield journal.current.number, self._driver.observe().lines
+        for batch, observation in reversed([*zip(journal.batches, journal.observations, strict=False)]):
+            if only in (None, batch.number):
+                yield batch.number, observation.lines or self._driver.load_observation(batch).lines
+
+    def _find_pin(self, argument: str) -> str:
+        """Return the latest pin that `unpin` names. Raise `UsageError` if there is none."""
+        pins = current_pins(self._journal.actions)
+        if argument in pins:
+            return argument
+        file, _, phrase = argument.partition(" ")
+        for target, record in reversed(pins.items()):
+            line_id = LineId.parse(target)
+            if line_id is not None and line_id.file == file and phrase.lower() in record.result.lower():
+                return target
+        raise UsageError(f"unpin: {argument!r} is not pinned; pinned: {', '.join(pins) or 'nothing'}")
 
     def _check_log_file(self, file: str) -> None:
         known = self.log_files

@@ -22,6 +22,7 @@ from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.driver import LabDriver
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.plan import Plan
+from scenarios.drill.rubric import build_rubric
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec
 
@@ -55,6 +56,8 @@ def create_session(
     driver: Driver
     if spec.slug == faults.LAB:
         driver = LabDriver(spec, plan, scale, journal, LabObserver(), LabAlertMonitor())
+        rubric = build_rubric(spec, plan.level)
     else:
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, AlertMonitor(spec, scale, journal.page))
-    return DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints))
+        rubric = build_rubric(spec, plan.level, load_shipped(spec.slug))
+    return DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)

@@ -22,12 +22,14 @@ from cluster.runtime.platform import is_running
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
+from scenarios.drill.effects import Effects, load_effects
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.plan import LEVELS
-from scenarios.drill.scoring import MAX_POINTS, DrillLog, Score, score_drill
+from scenarios.drill.scoring import CURRENT_RULES, MAX_POINTS, PART_NAMES, DrillLog, Score, score_drill
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 1
+FORMAT = 2
 SAVED_DRILLS_MAX = 1_000
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
@@ -47,6 +49,9 @@ class SavedDrill(msgspec.Struct, frozen=True):
         at_s: When it ended, as Unix time.
         blind: Whether the incident's name was hidden from the trainee until the debrief.
         ended: False if it was interrupted; the log then holds the batches completed until then.
+        trainee: The trainee's name; empty if none was given.
+        spec: The incident spec at the time of the drill, so that reports need not load the incident. None in format 1.
+        effects: The incident's measured effects at that time, if it had any.
     """
 
     format: int
@@ -55,6 +60,9 @@ class SavedDrill(msgspec.Struct, frozen=True):
     log: DrillLog
     score: Score
     ended: bool = True
+    trainee: str = ""
+    spec: IncidentSpec | None = None
+    effects: Effects | None = None
 
     @property
     def has_final_score(self) -> bool:
@@ -63,8 +71,9 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
     @property
     def succeeded(self) -> bool:
-        """Whether the trainee finished, restored the service and found the root cause."""
-        return self.ended and self.score.recovered and self.score.is_diagnosis_correct
+        """Whether the trainee finished, restored the service and found the root cause and any detail asked for."""
+        score = self.score
+        return self.ended and score.recovered and score.is_diagnosis_correct and score.is_detail_correct is not False
 
 
 class ResumeState(msgspec.Struct, frozen=True):
@@ -75,9 +84,13 @@ class ResumeState(msgspec.Struct, frozen=True):
 
 
 class Checkpoint(SavedDrill, frozen=True):
-    """The checkpoint of a running drill. `resume_state` is None if the drill cannot be resumed."""
+    """The checkpoint of a running drill. `resume_state` is None if the drill cannot be resumed.
+
+    `result_file` is where the trainee asked for a copy of the result, or "".
+    """
 
     resume_state: ResumeState | None = msgspec.field(default=None, name="rest")
+    result_file: str = ""
 
     @property
     def resumable_until_s(self) -> float:
@@ -92,6 +105,8 @@ class ClaimedCheckpoint(msgspec.Struct, frozen=True):
     log: DrillLog
     resume_state: ResumeState
     blind: bool
+    trainee: str = ""
+    result_file: str = ""
 
 
 class _Version(msgspec.Struct, frozen=True):
@@ -119,9 +134,14 @@ def write(path: Path, drill: SavedDrill) -> None:
     write_atomically(path, msgspec.json.format(msgspec.json.encode(drill), indent=1) + b"\n")
 
 
-def score_and_save(log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool) -> SavedDrill:
+def score_and_save(
+    log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool, trainee: str = ""
+) -> SavedDrill:
     """Score a finished drill, and save it unless `folder` is None."""
-    drill = SavedDrill(FORMAT, time.time(), blind, log, score_drill(log, spec.drill))
+    effects = None if spec.slug == LAB else load_effects(None, spec.slug)
+    drill = SavedDrill(
+        FORMAT, time.time(), blind, log, score_drill(log, spec.drill), trainee=trainee, spec=spec, effects=effects
+    )
     if folder is not None:
         save(folder, drill)
     return drill
@@ -137,12 +157,12 @@ def read(path: Path) -> SavedDrill:
         drill = decode_json(text, SavedDrill)
     except DocumentError as error:
         raise UsageError(f"{error.location(str(path))}: not a saved drill: {error.reason}") from None
-    if problem := _invalid_field(drill):
+    if problem := validate(drill):
         raise UsageError(f"{path}: not a saved drill: {problem}")
     return drill
 
 
-def _invalid_field(drill: SavedDrill) -> str:
+def validate(drill: SavedDrill) -> str:
     """Describe the first field that has the right type but an impossible value. Return "" if there is none."""
     if not 0 <= drill.at_s <= _AT_S_MAX:
         return f"at_s is {drill.at_s:g}: expected a Unix timestamp in seconds"
@@ -150,7 +170,22 @@ def _invalid_field(drill: SavedDrill) -> str:
         return f"log.plan.level is {drill.log.plan.level}: expected one of {', '.join(map(str, LEVELS))}"
     if drill.log.target_multiplier <= 0:
         return f"log.pars is {drill.log.target_multiplier:g}: expected a positive number"
-    return next((f"score.parts is missing {part!r}" for part in MAX_POINTS if part not in drill.score.parts), "")
+    if not 1 <= drill.log.rules <= CURRENT_RULES:
+        return f"log.rules is {drill.log.rules}: expected a version from 1 to {CURRENT_RULES}"
+    if drill.spec is not None and sum(diagnosis.right for diagnosis in drill.spec.drill.diagnoses) != 1:
+        return "spec.drill.diagnosis: expected exactly one right diagnosis"
+    return _invalid_score_field(drill.score, len(drill.log.actions))
+
+
+def _invalid_score_field(score: Score, action_count: int) -> str:
+    for part, points in score.max_points.items():
+        if part not in PART_NAMES or points <= 0:
+            return f"score.max_points has {part!r}: {points}: expected a part of the score and a positive number"
+    for index in (*(item.action for item in score.deductions), *(item.action for item in score.changes)):
+        if index is not None and not 0 <= index < action_count:
+            return f"score refers to action {index}, but log.deeds has {action_count} actions"
+    required = (*MAX_POINTS, *score.max_points)
+    return next((f"score.parts is missing {part!r}" for part in required if part not in score.parts), "")
 
 
 def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
@@ -217,7 +252,7 @@ def _read_checkpoint(path: Path) -> Checkpoint | None:
         drill = read_json(path, Checkpoint, DRILL_BYTES_MAX)
     except (OSError, UsageError):
         return None
-    return drill if drill.format <= FORMAT and not _invalid_field(drill) else None
+    return drill if drill.format <= FORMAT and not validate(drill) else None
 
 
 def _is_in_progress(path: Path) -> bool:

@@ -12,9 +12,9 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
+from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Pause, Remark, describe_batch, recovered_since
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.scoring import ActionRecord, BatchResult, DrillLog, Remark, describe_batch, recovered_since
 from scenarios.records.outcome import AlertFired
 
 Listener = Callable[[str], None]
@@ -43,10 +43,23 @@ class Journal:
         self.remarks: list[Remark] = []
         self.paged = asyncio.Event()
         self._began_s = time.monotonic()
+        self._pauses: list[Pause] = []
+        self._paused_since_s: float | None = None
 
     def now_s(self) -> float:
         """Return the seconds since the drill started, rounded to milliseconds."""
         return round(time.monotonic() - self._began_s, 3)
+
+    def set_paused(self, paused: bool) -> None:
+        """Stop (True) or restart (False) the scoring clock. `now_s` keeps running."""
+        self._pauses = [*self.pauses]
+        self._paused_since_s = self.now_s() if paused else None
+
+    @property
+    def pauses(self) -> tuple[Pause, ...]:
+        """The periods in which the scoring clock was stopped. A pause in progress ends at the present."""
+        ongoing = () if self._paused_since_s is None else (Pause(self._paused_since_s, self.now_s()),)
+        return (*self._pauses, *ongoing)
 
     @property
     def batch_offset_s(self) -> float:
@@ -108,6 +121,7 @@ class Journal:
         self.actions = [*log.actions]
         self.alerts = [*log.alerts]
         self.remarks = [*log.remarks]
+        self._pauses = [*log.pauses]
         if self.batches:
             self.observations = [*(replace(older, lines=()) for older in observations[:-1]), observations[-1]]
             self.current = plan.batches[self.batches[-1].number - 1]

@@ -17,11 +17,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from zlib import crc32
 
 import msgspec
-from msgspec.structs import force_setattr
+from msgspec.structs import force_setattr, replace
 
 from cluster.core.errors import UsageError
 from scenarios.spec.diagnoses import FALSE_ALARM_ID, Diagnosis
-from scenarios.spec.model import IncidentSpec, resolve_settings
+from scenarios.spec.model import IncidentSpec, SettingSpec, resolve_settings
 
 
 class Choice(msgspec.Struct, frozen=True):
@@ -91,6 +91,8 @@ class Plan(msgspec.Struct, frozen=True):
         root_cause: The text of the true root cause.
         choices: The candidate root causes, in display order.
         root_cause_id: The id of the true root cause.
+        former_choices: The root causes that earlier releases offered for this seed. Only scripts can select them.
+        trigger_releases: The ids of the releases that cause the incident; empty if a fault causes it.
     """
 
     slug: str
@@ -102,11 +104,29 @@ class Plan(msgspec.Struct, frozen=True):
     releases: tuple[Release, ...] = ()
     choices: tuple[Choice, ...] = ()
     root_cause_id: str = msgspec.field(default="", name="right_id")
+    former_choices: tuple[Choice, ...] = ()
+    trigger_releases: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if not self.choices:  # saved before root causes had ids: the stored text serves as the id
             force_setattr(self, "choices", tuple(Choice(text, text) for text in self.choice_texts))
             force_setattr(self, "root_cause_id", self.root_cause)
+
+    def ordered_settings(self, spec: IncidentSpec) -> tuple[SettingSpec, ...]:
+        """Return the settings that the trainee can change, with the settings and their values shuffled by seed."""
+        rng = random.Random(f"{self.seed}/{self.slug}/settings")
+        settings = [
+            replace(setting, values=tuple(rng.sample(setting.values, len(setting.values))))
+            for setting in spec.settings
+            if not setting.configures_failure
+        ]
+        rng.shuffle(settings)
+        return tuple(settings)
+
+    def release_id(self, setting: str) -> str:
+        """Return the id, such as `rel-48213`, of the release that changes a setting (`NAME` or `NAME=VALUE`)."""
+        rng = random.Random(f"{self.seed}/{self.slug}/release/{setting.partition('=')[0]}")
+        return f"rel-{rng.randrange(10_000, 100_000)}"
 
 
 def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:

@@ -13,15 +13,16 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from scenarios.drill.actions import DrillAction
+from scenarios.drill.actions import DrillAction, Verb, is_basic_script
 from scenarios.drill.changes import list_changes
 from scenarios.drill.console import COMPARISON_NOTICE, Console
 from scenarios.drill.driver import Driver, ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal, Listener
+from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Remark, Rubric, current_pins, last_action
 from scenarios.drill.observations import BatchObservation, Change
 from scenarios.drill.plan import LEVELS, Batch, Plan
-from scenarios.drill.scoring import ActionRecord, BatchResult, DrillLog, Remark
+from scenarios.drill.scoring import CURRENT_RULES
 from scenarios.records.outcome import AlertFired
 
 LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
@@ -45,6 +46,7 @@ class DrillSession:
         journal: Journal,
         driver: Driver,
         console: Console,
+        rubric: Rubric,
     ) -> None:
         self._plan = plan
         self._script = script
@@ -52,6 +54,8 @@ class DrillSession:
         self._journal = journal
         self._driver = driver
         self._console = console
+        self._rubric = rubric
+        self._rules = CURRENT_RULES
         self._may_start_batch = asyncio.Event()  # cleared while an instructor holds the next batch
         self._may_start_batch.set()
         self.interactive = False
@@ -78,6 +82,7 @@ class DrillSession:
         """Restore an interrupted drill. The batch that was running at the interruption will run again."""
         observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
         self._journal.restore(checkpoint.log, self._plan, observations)
+        self._rules = checkpoint.log.rules
         self._console.resume()
         self._driver.resume(checkpoint)
 
@@ -98,6 +103,10 @@ class DrillSession:
             unmitigated,
             LEVELS[self._plan.level].target_multiplier * self._scale,
             tuple(journal.remarks),
+            self._rules,
+            self._rubric,
+            journal.pauses,
+            not self.interactive and is_basic_script(self._script),
         )
 
     async def _run_script(self) -> None:
@@ -176,7 +185,8 @@ class DrillSession:
         return self._driver.inject(line, on_result)
 
     def set_hold(self, hold: bool) -> None:
-        """Hold the next batch (True) or release it (False)."""
+        """Hold the next batch and stop the scoring clock (True), or continue (False)."""
+        self._journal.set_paused(hold)
         if hold:
             self._may_start_batch.clear()
         else:
@@ -204,6 +214,38 @@ class DrillSession:
     @property
     def remarks(self) -> list[Remark]:
         return self._journal.remarks
+
+    @property
+    def now_s(self) -> float:
+        """The seconds since the drill started, including pauses. `DrillLog.elapsed_s` gives the scoring clock."""
+        return self._journal.now_s()
+
+    @property
+    def pins(self) -> dict[str, str]:
+        """The pinned lines (`4:ledger/payd:12`) with their text, and the pinned files with "", oldest first."""
+        return {target: record.result for target, record in current_pins(self.actions).items()}
+
+    @property
+    def severity(self) -> int | None:
+        """The severity that the trainee set last."""
+        record = last_action(self.actions, Verb.SEVERITY)
+        return int(record.action.argument) if record is not None else None
+
+    @property
+    def updates(self) -> list[ActionRecord]:
+        """The status updates, oldest first."""
+        return [record for record in self.actions if record.action.verb == Verb.UPDATE]
+
+    @property
+    def detail_question(self) -> str:
+        """The question that completes the diagnosis; empty if this drill asks none."""
+        return self._rubric.detail_question
+
+    @property
+    def detail(self) -> str:
+        """The trainee's last answer to `detail_question`, or ""."""
+        record = last_action(self.actions, Verb.DETAIL)
+        return record.action.argument if record is not None else ""
 
     @property
     def current_batch(self) -> Batch | None:

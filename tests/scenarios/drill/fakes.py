@@ -13,6 +13,7 @@ from scenarios.drill.console import Console
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.rubric import build_rubric
 from scenarios.drill.scoring import BatchResult
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec
@@ -57,7 +58,7 @@ class FakeSession(DrillSession):
         self.driver.may_finish.set()
         self.driver.ran = []
         self.console = Console(self.journal, self.driver, card.drill.hints)
-        super().__init__(plan, script, scale, self.journal, self.driver, self.console)
+        super().__init__(plan, script, scale, self.journal, self.driver, self.console, build_rubric(card, plan.level))
 
     def _default_result(self, batch: Batch) -> BatchResult:
         settings = self.driver.settings

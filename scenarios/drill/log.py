@@ -1,0 +1,266 @@
+"""The log of a drill: its batches, alerts and actions, and everything else that it is scored on.
+
+A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
+no violations and served enough requests.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import StrEnum
+from itertools import takewhile
+
+import msgspec
+
+from scenarios.drill.actions import DrillAction, Verb, command_name
+from scenarios.drill.ground_truth import GroundTruth
+from scenarios.drill.plan import Plan
+from scenarios.records.outcome import AlertFired
+
+RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
+INVALID_SHARE_MAX = 1 / 3
+SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
+_FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
+
+
+class BatchResult(msgspec.Struct, frozen=True):
+    """The result of a completed batch. Times are seconds since the drill started.
+
+    Attributes:
+        affected: The incident affected the batch; false for a baseline batch.
+        settings: The settings that the batch ran with.
+        evidence_files: Prefixes of the log files that show the root cause.
+        served: The completed work relative to the fixed variant, from 0 to 1.
+        host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
+    """
+
+    number: int
+    affected: bool = msgspec.field(name="struck")
+    began_s: float
+    ended_s: float
+    verdict: str
+    violations: int
+    settings: dict[str, str] = msgspec.field(name="toggles")
+    run_dir: str
+    evidence_files: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
+    served: float = 1.0
+    host_overloaded: bool = msgspec.field(default=False, name="busy")
+    truth: GroundTruth = GroundTruth()
+
+    @property
+    def clean(self) -> bool:
+        """Whether the batch had no violations and served enough requests. Stopping the service is not a fix."""
+        return self.served >= SERVED_MIN and self.no_impact
+
+    @property
+    def unserved(self) -> float:
+        """The share of work not completed; 0 within the tolerance of `SERVED_MIN`."""
+        return 0.0 if self.served >= SERVED_MIN else 1 - self.served
+
+    @property
+    def no_impact(self) -> bool:
+        """Whether the verdict shows no impact. VACUOUS counts, because removing the incident's trigger mitigates it."""
+        return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
+
+    @property
+    def invalid(self) -> bool:
+        """Whether the result is invalid: an overloaded host, an ERROR, or a baseline batch that was not clean."""
+        return self.host_overloaded or self.verdict == "ERROR" or (not self.affected and not self.clean)
+
+
+def format_violations(count: int) -> str:
+    """Format a count as `1 violation` or `10 violations`."""
+    return f"{count} violation{'' if count == 1 else 's'}"
+
+
+def describe_batch(batch: BatchResult) -> str:
+    """Describe the result of a batch in a few words."""
+    if batch.host_overloaded:
+        return "not scored (host overloaded)"
+    if batch.invalid:
+        return "not scored (no valid result)"
+    if batch.violations or batch.clean:
+        return format_violations(batch.violations) if batch.violations else "clean"
+    return f"no violations, but only {batch.served:.0%} of requests served"
+
+
+class ActionOutcome(StrEnum):
+    """The outcomes of an action that matter for the score and cannot be derived from the batches."""
+
+    NONE = ""
+    WAS_DOWN = "was_down"  # the restarted process was not running
+    REPAIRED = "repaired"
+    WRONG_REPAIR = "wrong_repair"  # the repair crew did not find the diagnosed fault
+
+
+class ActionRecord(msgspec.Struct, frozen=True):
+    """A performed action.
+
+    Attributes:
+        at_s: When it was performed, in seconds since the drill started.
+        result: Its outcome, as shown to the trainee. For a pinned line, the text of the line.
+        delayed_until_s: When it took effect, if that was later; otherwise 0.
+    """
+
+    at_s: float
+    action: DrillAction = msgspec.field(name="deed")
+    result: str = msgspec.field(default="", name="effect")
+    delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
+    outcome: ActionOutcome = ActionOutcome.NONE
+
+    @property
+    def effective_s(self) -> float:
+        """When the action took effect."""
+        return max(self.at_s, self.delayed_until_s)
+
+    @property
+    def description(self) -> str:
+        """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`."""
+        has_free_text = self.action.verb in _FREE_TEXT_VERBS
+        command = command_name(self.action.verb) + (":" if has_free_text else "")
+        return " ".join(filter(None, (command, self.action.argument, self.result and f"({self.result})")))
+
+
+class Remark(msgspec.Struct, frozen=True):
+    """An instructor's contribution. `kind` is "hint", "note" or "inject" (an additional fault)."""
+
+    at_s: float
+    kind: str
+    text: str
+
+
+class Pause(msgspec.Struct, frozen=True):
+    """A period during which an instructor held the drill, in seconds since the drill started."""
+
+    began_s: float
+    ended_s: float
+
+
+class Rubric(msgspec.Struct, frozen=True):
+    """What the scoring rules need to know about the incident. A change is `SETTING=VALUE`, or `restart=PROCESS`.
+
+    Attributes:
+        ack_target_s: The incident's target time to acknowledge, before `DrillLog.target_multiplier` is applied.
+        recovery_target_s: Its target time to recover, likewise.
+        detail_question: The question that completes the diagnosis; empty if this drill asks none.
+        fixes: The known sets of changes that fix the incident.
+        helpful: The changes that are known to reduce the impact or to belong to a fix.
+        harmful: The changes that were measured to increase the impact when made alone.
+        neutral: The changes that were measured to have no effect when made alone.
+    """
+
+    ack_target_s: float = 0.0
+    recovery_target_s: float = 0.0
+    detail_question: str = ""
+    fixes: tuple[tuple[str, ...], ...] = ()
+    helpful: tuple[str, ...] = ()
+    harmful: tuple[str, ...] = ()
+    neutral: tuple[str, ...] = ()
+
+
+class DrillLog(msgspec.Struct, frozen=True):
+    """Everything that a drill is scored on.
+
+    Attributes:
+        actions: The trainee's actions.
+        alerts: The alerts that fired. Their times count from the start of the drill.
+        unmitigated_violations: The violation count of an affected batch with no mitigation applied.
+        target_multiplier: The multiplier for the spec's target times: the level's multiplier times the time scale.
+        rules: The version of the scoring rules.
+        rubric: The facts about the incident that rules 2 use.
+        pauses: The periods that do not count towards any response time.
+        is_basic_script: A script ran the drill, and used no line pin, detail, severity or status update.
+    """
+
+    plan: Plan
+    batches: tuple[BatchResult, ...]
+    actions: tuple[ActionRecord, ...] = msgspec.field(name="deeds")
+    alerts: tuple[AlertFired, ...]
+    unmitigated_violations: int = msgspec.field(name="untouched")
+    target_multiplier: float = msgspec.field(default=1.0, name="pars")
+    remarks: tuple[Remark, ...] = ()
+    rules: int = 1
+    rubric: Rubric = Rubric()
+    pauses: tuple[Pause, ...] = ()
+    is_basic_script: bool = msgspec.field(default=False, name="basic_script")
+
+    @property
+    def valid_affected(self) -> list[BatchResult]:
+        """The batches that the incident affected and that have a valid result."""
+        return [batch for batch in self.batches if batch.affected and not batch.invalid]
+
+    def elapsed_s(self, from_s: float, to_s: float) -> float:
+        """Return the seconds on the scoring clock between two moments: without pauses, and never negative."""
+        paused_s = sum(max(0.0, min(to_s, pause.ended_s) - max(from_s, pause.began_s)) for pause in self.pauses)
+        return max(0.0, to_s - from_s - paused_s)
+
+    @property
+    def duration_s(self) -> float:
+        """The time of the last recorded event."""
+        event_times = (
+            *(record.at_s for record in self.actions),
+            *(alert.at_s for alert in self.alerts),
+            *(remark.at_s for remark in self.remarks),
+            *(pause.ended_s for pause in self.pauses),
+        )
+        return max([0.0, *(batch.ended_s for batch in self.batches), *event_times])
+
+    @property
+    def has_injected_fault(self) -> bool:
+        """Whether an instructor injected a fault, which makes the score incomparable with others."""
+        return any(remark.kind == "inject" for remark in self.remarks)
+
+
+def last_action(actions: Sequence[ActionRecord], verb: Verb) -> ActionRecord | None:
+    """Return the latest action of one kind."""
+    return next((record for record in reversed(actions) if record.action.verb == verb), None)
+
+
+def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
+    """Return the diagnosis that counts: the last one given."""
+    return last_action(actions, Verb.DIAGNOSE)
+
+
+def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
+    """Return the pins that were not removed, oldest first. A key is a line (`4:ledger/payd:12`) or a log file."""
+    pins: dict[str, ActionRecord] = {}
+    for record in actions:
+        if record.action.verb == Verb.PIN:
+            pins.setdefault(record.action.argument, record)
+        elif record.action.verb == Verb.UNPIN:
+            pins.pop(record.action.argument, None)
+    return pins
+
+
+def recovered_since(affected: Sequence[BatchResult]) -> float | None:
+    """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
+    clean = _final_clean_streak(affected)
+    return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
+
+
+def _final_clean_streak(affected: Sequence[BatchResult]) -> list[BatchResult]:
+    return [*takewhile(lambda batch: batch.clean, reversed(affected))][::-1]
+
+
+def recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | None:
+    """Return when the service recovered, or None if it did not.
+
+    That is the last setting change before the first batch of the final clean streak ended. Without such a change, it is
+    the start of that batch.
+    """
+    if recovered_since(affected) is None:
+        return None
+    first = _final_clean_streak(affected)[0]
+    return max(
+        (record.at_s for record in log.actions if record.action.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
+        default=first.began_s,
+    )
+
+
+def unscored_reason(log: DrillLog, affected: Sequence[BatchResult]) -> str:
+    """Return why the drill has no valid score, or "" if it has one."""
+    invalid_count = sum(batch.invalid for batch in log.batches)
+    all_affected_invalid = not affected and any(batch.affected for batch in log.batches)
+    if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
+        return f"the host was overloaded ({invalid_count} of {len(log.batches)} batches had no valid result)"
+    return "" if affected else "the drill ended before the incident started"

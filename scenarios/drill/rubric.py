@@ -1,0 +1,32 @@
+"""Builds the `Rubric` of an incident drill from the incident's spec and its measured effects."""
+
+from __future__ import annotations
+
+from scenarios.drill.effects import Effects, fixed_settings
+from scenarios.drill.log import Rubric
+from scenarios.drill.rating import Rating
+from scenarios.spec.model import IncidentSpec
+
+DETAIL_LEVEL_MIN = 2  # the lowest level at which a diagnosis includes the detail
+
+
+def build_rubric(spec: IncidentSpec, level: int, effects: Effects | None = None) -> Rubric:
+    """Build the rubric. Without `effects`, the only known fix is the spec's fixed variant."""
+    drill = spec.drill
+    fixed = fixed_settings(spec)
+    fixes = [fixed]
+    rated: dict[Rating, list[str]] = {rating: [] for rating in Rating}
+    if effects is not None:
+        for measurement in effects.single_settings:
+            rated[effects.classify(measurement)] += measurement.settings
+        fixes += [effects.minimal_fix, *((setting,) for setting in rated[Rating.FIXES])]
+    helpful = [*(setting for fix in fixes for setting in fix), *rated[Rating.MITIGATES]]
+    return Rubric(
+        ack_target_s=drill.target_detect_s,
+        recovery_target_s=drill.target_recover_s,
+        detail_question=drill.detail.question if drill.detail is not None and level >= DETAIL_LEVEL_MIN else "",
+        fixes=tuple(dict.fromkeys(fix for fix in fixes if fix)),
+        helpful=tuple(dict.fromkeys(helpful)),
+        harmful=tuple(rated[Rating.WORSENS]),
+        neutral=tuple(rated[Rating.NONE]),
+    )

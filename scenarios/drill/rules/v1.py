@@ -1,0 +1,106 @@
+"""Scoring rules 1, which apply to drills saved by earlier releases. Do not change them: saved drills keep their scores.
+
+The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.log import BatchResult, DrillLog, last_diagnosis, recovered_at, recovered_since, unscored_reason
+from scenarios.drill.score import (
+    ACK_PART,
+    DIAGNOSIS_PART,
+    EVIDENCE_PART,
+    HINT_COST,
+    IMPACT_PART,
+    MAX_POINTS,
+    RECOVERY_PART,
+    CustomerImpact,
+    ResponseTimes,
+    Score,
+    score_for_time,
+)
+from scenarios.spec.drill import DrillSpec
+
+IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
+# Full recovery points allow this multiple of the spec's recovery target.
+RECOVERY_TARGET_FACTOR = 4
+
+
+def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
+    """Grade a drill against the target times of its incident spec."""
+    valid = [batch for batch in log.batches if not batch.invalid]
+    affected = [batch for batch in valid if batch.affected]
+    page_s = log.alerts[0].at_s if log.alerts else None
+    since_s = recovered_since(affected)
+    diagnosis = last_diagnosis(log.actions)
+    correct = diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
+    times = _times(log, page_s, recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
+    preventable = preventable_batches(log, drill)
+    impact = _customer_impact(log, affected, preventable)
+    evidence_files = tuple({file for batch in affected for file in batch.evidence_files})
+    shares = {
+        # No points if the drill ended unrecovered before any batch was preventable.
+        IMPACT_PART: 1 - min(1.0, impact.preventable_share) if preventable or since_s is not None else 0.0,
+        RECOVERY_PART: score_for_time(
+            times.recover_s, RECOVERY_TARGET_FACTOR * drill.target_recover_s * log.target_multiplier
+        ),
+        DIAGNOSIS_PART: float(correct),
+        EVIDENCE_PART: float(
+            any(
+                record.action.verb == Verb.PIN and record.action.argument.startswith(evidence_files)
+                for record in log.actions
+            )
+        ),
+        ACK_PART: score_for_time(times.acknowledge_s, drill.target_detect_s * log.target_multiplier),
+    }
+    parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
+    hints = sum(record.action.verb == Verb.HINT for record in log.actions)
+    return Score(
+        total=max(0, round(sum(parts.values())) - HINT_COST * hints),
+        parts={name: round(part, 1) for name, part in parts.items()},
+        times=times,
+        impact=impact,
+        diagnosis=diagnosis.action.argument if diagnosis else "",
+        is_diagnosis_correct=correct,
+        recovered=since_s is not None,
+        unscored_reason=unscored_reason(log, affected),
+        hints=hints,
+        diagnosis_id=diagnosis.action.root_cause_id if diagnosis else "",
+    )
+
+
+def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:
+    if page_s is None:
+        return ResponseTimes()
+    acked_s = next((record.at_s for record in log.actions if record.action.verb == Verb.ACKNOWLEDGE), None)
+    return ResponseTimes(
+        page_s=round(page_s, 1),
+        acknowledge_s=_seconds_since(acked_s, page_s),
+        diagnose_s=_seconds_since(diagnosed_s, page_s if acked_s is None else acked_s),
+        recover_s=_seconds_since(recovered_s, page_s),
+    )
+
+
+def _seconds_since(at_s: float | None, since_s: float) -> float | None:
+    return None if at_s is None else round(max(0.0, at_s - since_s), 1)
+
+
+def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
+    """Return the affected batches that started after the ack target time, or all of them if no alert fired."""
+    from_s = log.alerts[0].at_s + drill.target_detect_s * log.target_multiplier if log.alerts else 0.0
+    return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
+
+
+def _customer_impact(
+    log: DrillLog, affected: Sequence[BatchResult], preventable: Sequence[BatchResult]
+) -> CustomerImpact:
+    """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
+    shares = [
+        max(min(IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
+        for batch in preventable
+    ]
+    count = sum(batch.violations for batch in affected)
+    return CustomerImpact(count, log.unmitigated_violations, round(sum(shares) / len(shares), 3) if shares else 0.0)

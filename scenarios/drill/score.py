@@ -1,0 +1,185 @@
+"""The graded result of a drill: its points per part, its response times and the reason for each lost point."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from math import log2
+
+import msgspec
+from msgspec.structs import force_setattr
+
+# The parts of the score. Saved drills use these values as the keys of `Score.parts`.
+IMPACT_PART = "harm"
+RECOVERY_PART = "recovered"
+DIAGNOSIS_PART = "diagnosis"
+EVIDENCE_PART = "evidence"
+ACK_PART = "taken"
+COMMUNICATION_PART = "communication"
+# The points per part under rules 1. `Score.max_points` has those of a particular drill.
+MAX_POINTS = {IMPACT_PART: 45, RECOVERY_PART: 25, DIAGNOSIS_PART: 15, EVIDENCE_PART: 10, ACK_PART: 5}
+PART_NAMES = {
+    IMPACT_PART: "impact",
+    RECOVERY_PART: "recovery",
+    DIAGNOSIS_PART: "diagnosis",
+    EVIDENCE_PART: "evidence",
+    ACK_PART: "ack",
+    COMMUNICATION_PART: "communication",
+}
+# Points deducted per requested hint. An instructor's hints are free.
+HINT_COST = 4
+
+
+class ResponseTimes(msgspec.Struct, frozen=True):
+    """Response times in seconds; None if the event never happened.
+
+    Attributes:
+        page_s: From the start of the drill to the first page.
+        acknowledge_s: From the page to the acknowledgement.
+        diagnose_s: From the acknowledgement, or else the page, to the correct diagnosis.
+        recover_s: From the page to recovery.
+        severity_s: From the page to the first severity.
+        update_s: From the page to the first status update.
+    """
+
+    page_s: float | None = msgspec.field(default=None, name="page")
+    acknowledge_s: float | None = msgspec.field(default=None, name="take")
+    diagnose_s: float | None = msgspec.field(default=None, name="diagnose")
+    recover_s: float | None = msgspec.field(default=None, name="recover")
+    severity_s: float | None = None
+    update_s: float | None = None
+
+
+class CustomerImpact(msgspec.Struct, frozen=True):
+    """The customer impact of a drill.
+
+    Attributes:
+        violations: The total number of violations.
+        unmitigated_violations: The violations of one unmitigated batch.
+        preventable_share: The mean impact of the batches in `preventable_batches`, relative to an unmitigated batch.
+    """
+
+    violations: int = msgspec.field(name="count")
+    unmitigated_violations: int = msgspec.field(name="untouched")
+    preventable_share: float = msgspec.field(name="share")
+
+
+class Reason(StrEnum):
+    """Why points were lost."""
+
+    CONTINUED_IMPACT = "continued_impact"
+    NOT_RECOVERED = "not_recovered"
+    LATE_RECOVERY = "late_recovery"
+    NO_DIAGNOSIS = "no_diagnosis"
+    WRONG_DIAGNOSIS = "wrong_diagnosis"
+    NO_DETAIL = "no_detail"
+    WRONG_DETAIL = "wrong_detail"
+    NO_EVIDENCE = "no_evidence"
+    WEAK_EVIDENCE = "weak_evidence"
+    NO_ACK = "no_ack"
+    LATE_ACK = "late_ack"
+    NO_SEVERITY = "no_severity"
+    LATE_SEVERITY = "late_severity"
+    NO_UPDATE = "no_update"
+    LATE_UPDATE = "late_update"
+    UNEXPLAINED_FIX = "unexplained_fix"
+    NEEDLESS_CHANGE = "needless_change"
+    HARMFUL_CHANGE = "harmful_change"
+    NEEDLESS_RESTART = "needless_restart"
+    WRONG_REPAIR = "wrong_repair"
+    CHANGED_DIAGNOSIS = "changed_diagnosis"
+    PREMATURE_RESOLVE = "premature_resolve"
+    HINT = "hint"
+
+
+class Deduction(msgspec.Struct, frozen=True):
+    """Points lost for one reason.
+
+    Attributes:
+        points: A positive number.
+        text: The reason as a phrase for display, such as "needless change: ttl_ms=2000". May quote the trainee.
+        part: The part of the score that lacks these points; empty for a penalty, which is subtracted from the total.
+        action: The index in `DrillLog.actions` of the action concerned, if there is one.
+    """
+
+    code: Reason
+    points: float
+    text: str
+    part: str = ""
+    action: int | None = None
+
+
+class Assessment(StrEnum):
+    """How a setting change, restart or repair was assessed. Only the last three cost points."""
+
+    HELPFUL = "helpful"  # part of a fix, or a stopgap that reduced the impact
+    ROLLBACK = "rollback"
+    REPEATED = "repeated"  # the setting already had this value, or the same change was assessed before
+    NEEDLESS = "needless"
+    HARMFUL = "harmful"
+    WRONG_REPAIR = "wrong_repair"
+
+
+class AssessedChange(msgspec.Struct, frozen=True):
+    """The assessment of the action with the index `action` in `DrillLog.actions`."""
+
+    action: int
+    assessment: Assessment
+
+
+class AssessedPin(msgspec.Struct, frozen=True):
+    """A pinned line (`4:ledger/payd:12`) with its text, or a pinned file, and whether it shows the incident."""
+
+    target: str
+    text: str
+    relevant: bool
+
+
+class Score(msgspec.Struct, frozen=True):
+    """The graded result of a drill.
+
+    Attributes:
+        parts: The points for each key of `max_points`.
+        diagnosis: The text of the root cause that the trainee chose last; empty if there is none.
+        unscored_reason: Why the score is not valid; empty if it is.
+        hints: The number of requested hints; each deducts `HINT_COST` from the total.
+        deductions: Every lost point, under rules 2. The total is 100 minus their sum, rounded, and at least 0.
+        detail: The trainee's last answer to the detail question.
+        is_detail_correct: None if the drill did not score a detail.
+        correct_details: The accepted answers to the detail question.
+        incomparable_reason: Why the score cannot be compared with those of other trainees; empty if it can.
+    """
+
+    total: int
+    parts: dict[str, float]
+    times: ResponseTimes
+    impact: CustomerImpact = msgspec.field(name="harm")
+    diagnosis: str
+    is_diagnosis_correct: bool = msgspec.field(name="right")
+    recovered: bool
+    unscored_reason: str = msgspec.field(default="", name="unscored")
+    hints: int = 0
+    diagnosis_id: str = ""
+    max_points: dict[str, int] = msgspec.field(default_factory=MAX_POINTS.copy)
+    deductions: tuple[Deduction, ...] = ()
+    changes: tuple[AssessedChange, ...] = ()
+    pins: tuple[AssessedPin, ...] = ()
+    detail: str = ""
+    is_detail_correct: bool | None = msgspec.field(default=None, name="detail_correct")
+    correct_details: tuple[str, ...] = ()
+    incomparable_reason: str = ""
+
+    @property
+    def penalties(self) -> tuple[Deduction, ...]:
+        """The deductions that are subtracted from the sum of the parts, including hints."""
+        return tuple(deduction for deduction in self.deductions if not deduction.part)
+
+    def __post_init__(self) -> None:
+        if not self.diagnosis_id:  # saved before root causes had ids: the stored text serves as the id
+            force_setattr(self, "diagnosis_id", self.diagnosis)
+
+
+def score_for_time(elapsed_s: float | None, target_s: float) -> float:
+    """Return 1 up to the target time, and 0.5 less for each doubling beyond it."""
+    if elapsed_s is None:
+        return 0.0
+    return 1.0 if elapsed_s <= target_s else max(0.0, 1 - log2(elapsed_s / target_s) / 2)

@@ -1,0 +1,38 @@
+"""The response times that earn full points under scoring rules 2."""
+
+from __future__ import annotations
+
+import msgspec
+
+from scenarios.drill.log import DrillLog
+
+# At level 2 and time scale 1. An incident's own ack or recovery target applies if it is longer.
+ACK_S = 30.0
+SEVERITY_S = 120.0
+UPDATE_INTERVAL_S = 180.0
+INVESTIGATION_S = 180.0
+
+
+class Targets(msgspec.Struct, frozen=True):
+    """Target times in seconds on the scoring clock, counted from the first page.
+
+    Attributes:
+        update_interval_s: The longest time without a status update, from the page until recovery.
+        recovery_s: The time to investigate and mitigate. Batches that start later count towards the impact.
+    """
+
+    ack_s: float
+    severity_s: float
+    update_interval_s: float
+    recovery_s: float
+
+
+def target_times(log: DrillLog) -> Targets:
+    """Return the targets of a drill, adjusted for its level and time scale."""
+    multiplier = log.target_multiplier
+    return Targets(
+        ack_s=max(ACK_S, log.rubric.ack_target_s) * multiplier,
+        severity_s=SEVERITY_S * multiplier,
+        update_interval_s=UPDATE_INTERVAL_S * multiplier,
+        recovery_s=max(INVESTIGATION_S, log.rubric.recovery_target_s) * multiplier,
+    )
