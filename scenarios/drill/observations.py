@@ -28,6 +28,8 @@ class ObservedLine(msgspec.Struct, frozen=True):
         number: The 1-based position of the line in its file.
         service: The component that the process is an instance of; "" if the spec names none.
         request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
+        kind: In a lab drill, the kind of event (such as "SUSPECT"), "status", or the name of a sampled metric.
+        value: The value of that metric.
     """
 
     at_ns: int
@@ -38,6 +40,8 @@ class ObservedLine(msgspec.Struct, frozen=True):
     level: Level = "INFO"
     service: str = ""
     request_id: str = ""
+    kind: str = ""
+    value: float | None = None
 
     @property
     def process(self) -> str:

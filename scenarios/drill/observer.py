@@ -24,9 +24,12 @@ from scenarios.verdict.metrics import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
 
-_BOOKKEEPING_FIELDS = frozenset(
-    {"time", "process", "prev_sha", "seq", "row", "index", "request", *KIND_FIELD_BY_FOLDER.values()}
-)
+# The fields that the kit adds to the records of each folder.
+_BOOKKEEPING_FIELDS = {
+    "history": frozenset({"time", "process", "index", "type"}),
+    "ledger": frozenset({"process", "prev_sha", "seq", "row", "kind"}),
+    "trace": frozenset({"process", "event"}),
+}
 # Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
 _IS_UP_AFTER = {"started": True, "continued": True, "stopped": True, "exited": False}
 # Display names of stored record kinds. Any other kind is shown with spaces in place of its dots.
@@ -99,7 +102,7 @@ class RunObserver:
     def _add_record(self, record: SourceRecord, number: int) -> None:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         is_periodic = record.kind in _PERIODIC_EVENTS
-        text = f"{verb} {_format_fields(record.line)}".strip()
+        text = f"{verb} {_format_fields(record)}".strip()
         self._lines.append(
             ObservedLine(
                 record.at_ns,
@@ -175,16 +178,13 @@ def _request_id(record: SourceRecord) -> str:
     return _truncate("".join(str(request).split())) if isinstance(request, str | int) else ""
 
 
-def _format_fields(line: dict[str, Any]) -> str:
+def _format_fields(record: SourceRecord) -> str:
     """Format a record's payload as `name=value` pairs, without bookkeeping fields, timestamps and nested objects."""
-    payload = line.get("value") if isinstance(line.get("value"), dict) else {}
-    assert isinstance(payload, dict)
-    shown = {
-        name: value
-        for name, value in {**line, **payload}.items()
-        if name not in _BOOKKEEPING_FIELDS and not name.endswith("_ns")
-    }
-    fields = {name: value for name, value in shown.items() if not isinstance(value, dict)}
+    payload = record.line.get("value")
+    hidden = {*_BOOKKEEPING_FIELDS[record.folder], "request"}  # the request is shown as the line's request ID
+    shown = {name: value for name, value in record.line.items() if name not in hidden}
+    shown |= payload if isinstance(payload, dict) else {}
+    fields = {name: value for name, value in shown.items() if not isinstance(value, dict) and not name.endswith("_ns")}
     return re.sub(r"\s+", " ", " ".join(f"{name}={_truncate(format_value(value))}" for name, value in fields.items()))
 
 

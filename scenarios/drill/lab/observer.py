@@ -129,17 +129,19 @@ class LabObserver:
         """Add a log line from a source other than a node, such as the repair crew."""
         self._append(process, text, at_us)
 
-    def _append(self, process: str, text: str, at_us: Micros, level: Level = "INFO") -> None:
-        """Add a line to a process's log and number it. DEBUG lines are periodic."""
+    def _append(self, process: str, text: str, at_us: Micros, kind: str = "", value: float | None = None) -> None:
+        """Add a line to a process's log and number it. A line with a `value` is a periodic sample of a metric."""
         self._line_counts[process] += 1
         self._lines.append(
             ObservedLine(
                 at_us * _NS_PER_US,
                 f"trace/{process}",
                 text,
-                is_periodic=level == "DEBUG",
+                is_periodic=value is not None,
                 number=self._line_counts[process],
-                level=level,
+                level=_LEVELS.get(kind, "INFO") if value is None else "DEBUG",
+                kind=kind,
+                value=value,
                 service=NODE_SERVICE if process in self._view.nodes else "",
             )
         )
@@ -155,7 +157,7 @@ class LabObserver:
             return
         # The text of a start or exit names the fault that caused it, which would reveal the root cause.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
-        self._append(line.node, f"{verb}: {text}", line.at_us, _LEVELS.get(line.kind, "INFO"))
+        self._append(line.node, f"{verb}: {text}", line.at_us, line.kind)
         self._counts[f"{line.node} {verb}"] += 1
 
     def _measure(self, view: ClusterView) -> None:
@@ -170,11 +172,11 @@ class LabObserver:
             self._op_samples.append(view.ops)
         for name, value in metrics.items():
             process, _, metric = name.partition(" ")
-            self._append(process, f"{metric}={value}", view.now_us, "DEBUG")
+            self._append(process, f"{metric}={value}", view.now_us, metric, value)
             self._samples.setdefault(name, []).append(value)
         if len(self._samples.get(_P99_METRIC, ())) % _STATUS_INTERVAL_S == 1:
             for state in recent_states(view):
-                self._append(state.node, _format_status(state), state.at_us)
+                self._append(state.node, _format_status(state), state.at_us, "status")
 
     def snapshot(self) -> BatchObservation:
         """Summarize the batch so far."""
