@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import re
 
+from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.settings import setting_sections, setting_values
 from cluster.commands.targets import ROLES
 from cluster.commands.tuning import TUNABLE_FIELDS, match_field
+from cluster.commands.verb import Verb
 from cluster.commands.verbs import VERBS, verb_at
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
@@ -21,20 +23,20 @@ _LAST_WORD = re.compile(r"[^\s,|>]*\Z")
 _REPEATED = re.compile(r"\s*every\s+\S+\s+(?:for\s+\S+\s+)?(?!for\b)")
 
 
-def complete(text: str, roster: Roster) -> list[str]:
+def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
     """Return up to `COMPLETIONS_MAX` completed lines that start with `text`, most useful first."""
     if len(text) > 500:
         return []
     if repeated := _REPEATED.match(text):
-        return _complete_repeated(repeated.group(), text[repeated.end() :], roster)
+        return _complete_repeated(repeated.group(), text[repeated.end() :], roster, dialect)
     partial = _LAST_WORD.search(text)
     assert partial is not None, "the pattern also matches the empty end"
     stem = text[: partial.start()]
     prefix = partial.group().lower()
     words = stem.split()
     if not words:
-        return [stem + name for name in _verbs_starting_with(prefix)]
-    verb = verb_at(words[0])
+        return [stem + name for name in _verbs_starting_with(prefix, verbs_of(dialect))]
+    verb = verb_at(words[0]) or next((known for known in verbs_of(dialect) if words[0] in known.spellings), None)
     if verb is None:
         return []
     if verb.verb == "get" and len(words) == 1:
@@ -48,25 +50,34 @@ def complete(text: str, roster: Roster) -> list[str]:
     if verb.lasts and "for" not in words and stem[-1].isspace():
         offers.append("for")
     lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
-    return [line for line in lines if _is_command_or_beginning(line)][:COMPLETIONS_MAX]
+    return [line for line in lines if _is_command_or_beginning(line, dialect)][:COMPLETIONS_MAX]
 
 
-def _verbs_starting_with(prefix: str) -> list[str]:
+def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
+    """Return the verbs of a built-in lab or of a lab of user-supplied nodes."""
+    if not dialect.is_own:
+        return VERBS
+    from cluster.commands.verbs import own
+
+    return own.VERBS
+
+
+def _verbs_starting_with(prefix: str, verbs: tuple[Verb, ...]) -> list[str]:
     """Return the matching standard verbs, or the matching aliases if there are none."""
-    names = [verb.name for verb in VERBS if verb.name.startswith(prefix)]
-    return names or [spelling for verb in VERBS for spelling in verb.spellings if spelling.startswith(prefix)]
+    names = [verb.name for verb in verbs if verb.name.startswith(prefix)]
+    return names or [spelling for verb in verbs for spelling in verb.spellings if spelling.startswith(prefix)]
 
 
-def _complete_repeated(stem: str, prefix: str, roster: Roster) -> list[str]:
+def _complete_repeated(stem: str, prefix: str, roster: Roster, dialect: Dialect) -> list[str]:
     """Complete the text after `every 5s`: an optional `for`, then any command except another `every`."""
-    commands = [stem + line for line in complete(prefix, roster) if not line.startswith("every")]
+    commands = [stem + line for line in complete(prefix, roster, dialect) if not line.startswith("every")]
     return [*commands, stem + "for"] if " for " not in stem and prefix in ("", "f", "fo") else commands
 
 
-def _is_command_or_beginning(line: str) -> bool:
+def _is_command_or_beginning(line: str, dialect: Dialect) -> bool:
     """Return whether `line` is a valid command or the prefix of one."""
     try:
-        parse(f"{line} 3s" if line.endswith(" for") else line)
+        parse(f"{line} 3s" if line.endswith(" for") else line, dialect)
     except IncompleteCommand:
         return not line.endswith(" for") or line.startswith("every")
     except UsageError:

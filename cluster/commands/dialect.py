@@ -1,7 +1,8 @@
 """Defines the dialects of the command language, which tell the parser which target and setting names are valid.
 
 In a lab (`LAB`), targets are nodes and roles. In an incident run (`incident_dialect`), they are the incident's
-processes. Dialects share the syntax and the verbs, except that an incident run also accepts `verbs.RUN_VERBS`.
+processes. Dialects share the syntax and the verbs, except that an incident run also accepts `verbs.RUN_VERBS`, and a
+lab of user-supplied nodes (`OWN_LAB`) counts nodes from n0 and accepts `verbs.own.VERBS`.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from cluster.commands.targets import ROLES
 from cluster.commands.words import Word, invalid_word
 from cluster.core.types import NODE_ID_PATTERN, NODES_MAX
 
-_SPAN = re.compile(r"n([1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
+_SPAN = re.compile(r"n(0|[1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
 _NUMBERED = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
 
 
@@ -34,6 +35,7 @@ class Dialect(msgspec.Struct, frozen=True):
         is_incident: Whether this is the dialect of an incident run.
         failpoints: The failpoints that `arm` accepts, such as "pay.before_charge@w1".
         editors: The processes that `type` accepts.
+        is_own: Whether this is the dialect of a lab of user-supplied nodes.
     """
 
     target_pattern: re.Pattern[str]
@@ -45,6 +47,7 @@ class Dialect(msgspec.Struct, frozen=True):
     is_incident: bool = False
     failpoints: tuple[str, ...] = ()
     editors: tuple[str, ...] = ()
+    is_own: bool = False
 
     def parse_target(self, text: str) -> tuple[str, ...]:
         """Parse one target, ignoring case, and expand a node range such as `n1-n3`. Return () if it is invalid."""
@@ -52,7 +55,7 @@ class Dialect(msgspec.Struct, frozen=True):
         if self.target_pattern.match(name):
             return (name,)
         span = None if self.is_incident else _SPAN.match(name)
-        if span is None:
+        if span is None or (span[1] == "0" and not self.is_own):
             return ()
         first = int(span[1])
         last = int(span[2])
@@ -74,6 +77,14 @@ LAB = Dialect(
     "a node (n1, n2 …) or a role (leader, followers, rest …)",
     ROLES,
     validate_setting,
+)
+
+
+OWN_LAB = msgspec.structs.replace(
+    LAB,
+    target_pattern=re.compile(r"n0\Z|" + LAB.target_pattern.pattern),
+    target_noun_with_examples="a node (n0, n1 …) or a role (leader, followers, rest …)",
+    is_own=True,
 )
 
 

@@ -14,8 +14,10 @@ from cluster.commands.line_reader import LEASE_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
 from cluster.commands.normalization import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
 from cluster.commands.quantities import read_duration
+from cluster.commands.verb import Verb
 from cluster.commands.verbs import BY_SPELLING, RUN_BY_NAME, VERBS
 from cluster.commands.words import ParseError, Word, did_you_mean, incomplete_command, invalid_word, merge_words, split
+from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 
 # Words that are too ambiguous to accept as aliases, with the command to suggest for each.
@@ -35,7 +37,7 @@ _VERB_SYNONYMS = {
     "repeat": "every",
 }
 # The arguments of these verbs are user data, in which `|` and `>` have no special meaning.
-_VERBS_WITH_FREE_TEXT = ("put", "get", "rumour", "type")
+_VERBS_WITH_FREE_TEXT = ("put", "get", "rumour", "type", "edit", "send")
 
 
 class UnknownVerb(ParseError):
@@ -57,7 +59,10 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     if name in _VERBS_WITH_FREE_TEXT:
         end = first.column - 1 + len(first.text)
         rest = split(" " * end + text[end:], signs=False)
-    verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
+    if dialect.is_own:
+        verb = _find_own_verb(name, rest)
+    else:
+        verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
     if verb is None:
         raise UnknownVerb(first, _suggested_verb(name, dialect))
     line = Line(
@@ -66,6 +71,17 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     if verb.lasts:
         _take_duration_at_end(line)
     return cast("Command", verb.read(line))
+
+
+def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
+    """Look up a verb for user-supplied nodes. Raise `UsageError` if it needs the built-in nodes."""
+    from cluster.commands.verbs import own
+
+    if name in own.BUILT_IN_ONLY:
+        raise UsageError(f"'{BY_SPELLING[name].name}' needs the built-in nodes, and is not available for your own")
+    if name == "dup" and (not arguments or own.is_message_id(arguments[0])):
+        return own.DUPLICATE
+    return own.BY_SPELLING.get(name)
 
 
 def _words(text: str, dialect: Dialect) -> list[Word]:
@@ -93,11 +109,15 @@ def _verb_name(word: Word) -> str:
 def _suggested_verb(verb: str, dialect: Dialect) -> str:
     if verb in RUN_BY_NAME:
         return " (available only in an incident run)"
-    if verb == "why" and not dialect.is_incident:
+    if verb == "why" and not (dialect.is_incident or dialect.is_own):
         return (
             " (available only in the debugger: record with --record FILE --messages, then run 'faultline debug FILE')"
         )
     suggested = _VERB_SYNONYMS.get(verb.lower())
+    if dialect.is_own and suggested not in ("pause", "resume", "crash", "heal"):
+        from cluster.commands.verbs import own
+
+        return did_you_mean(verb, own.BY_SPELLING)
     if suggested:
         return f" (did you mean {suggested!r}?)"
     return did_you_mean(verb, (*(known.name for known in VERBS), "kill", *(RUN_BY_NAME if dialect.is_incident else ())))

@@ -19,6 +19,7 @@ from typing import cast
 import msgspec
 
 from cluster.commands.command import BaseCommand, check_resolvable
+from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.grammar import parse
 from cluster.commands.model import Add, Command, Every, Heal, Replace, Reset
 from cluster.commands.normalization import normalize_characters
@@ -55,9 +56,11 @@ class ScriptLine(msgspec.Struct, frozen=True):
         return f"at {time} {self.command.canonical()}"
 
 
-def parse_script_lines(text: str, name: str = "script", nodes: Sequence[NodeId] = ()) -> list[ScriptLine]:
+def parse_script_lines(
+    text: str, name: str = "script", nodes: Sequence[NodeId] = (), dialect: Dialect = LAB
+) -> list[ScriptLine]:
     """Parse a script into its lines, in time order. Raises `UsageError` if it is invalid or has no command."""
-    lines = _parse_lines(text, name, nodes)
+    lines = _parse_lines(text, name, nodes, dialect)
     if not lines:
         raise UsageError(f"{name}: the script has no commands; add a line such as 'at 3 crash leader'")
     return lines
@@ -68,10 +71,10 @@ def parse_script(text: str, name: str = "script", nodes: Sequence[NodeId] = ()) 
 
     `nodes` are the nodes of the lab, if known. Raises `UsageError` with one line per error.
     """
-    return [(line.at_us, line.command) for line in _parse_lines(text, name, nodes)]
+    return [(line.at_us, line.command) for line in _parse_lines(text, name, nodes, LAB)]
 
 
-def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLine]:
+def _parse_lines(text: str, name: str, nodes: Sequence[NodeId], dialect: Dialect) -> list[ScriptLine]:
     # Count lines as editors do. `splitlines` would also split at form feeds and similar characters.
     text = text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n")
     lines = (text if "\n" in text else _UNICODE_LINE_ENDS.sub("\n", text)).removesuffix("\n").split("\n")
@@ -84,7 +87,7 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLi
         if not normalize_characters(line).strip():
             continue
         try:
-            parsed.append(ScriptLine(number, *_parse_line(line)))
+            parsed.append(ScriptLine(number, *_parse_line(line, dialect)))
         except ParseError as error:
             errors.append(f"{name}:{number}:{error.column}: {_shorten(error.problem)}")
         except UsageError as error:
@@ -164,11 +167,11 @@ def _without_comment(line: str) -> str:
     return line[: comment.start()] if comment is not None else line
 
 
-def _parse_line(line: str) -> tuple[Micros, Command]:
+def _parse_line(line: str, dialect: Dialect) -> tuple[Micros, Command]:
     normalized = normalize_characters(line)
     match = _AT.match(normalized)
     if match is None and _EVERY.match(normalized):
-        return 0, parse(line)
+        return 0, parse(line, dialect)
     if match is None:
         split(line)  # raises a more specific error for control characters, such as terminal colors
         start = len(line) - len(line.lstrip()) + 1
@@ -189,7 +192,7 @@ def _parse_line(line: str) -> tuple[Micros, Command]:
     if end == len(line):
         raise incomplete_command(line, "a command")
     # Replace the time with spaces, so that parse errors have the right column.
-    return at_us, parse(" " * end + line[end:])
+    return at_us, parse(" " * end + line[end:], dialect)
 
 
 def _time_us(text: str) -> Micros | None:

@@ -150,7 +150,7 @@ class LiveSession:
         """Send a command and return its request number. Raise `UsageError` if it is invalid or this is an observer."""
         if self.observer:
             raise UsageError("observers cannot run commands")
-        parse(text)
+        parse(text, self.initial.dialect)
         await self._limit_command_rate()
         self._last_request += 1
         self._connection.send(CONTROL, SubmitCommand(self._last_request, text))

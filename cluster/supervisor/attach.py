@@ -52,6 +52,7 @@ from cluster.telemetry.events import (
     SeatChanged,
     Shadow,
 )
+from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted, without_backlog
 from cluster.telemetry.view import ClusterView
 
 ATTACHED_CLIENTS_MAX = 16
@@ -113,11 +114,11 @@ class PendingEvents:
 
 
 def _encode_welcome(name: str, view: ClusterView) -> bytes:
-    """Encode a client's first view. If it exceeds the frame limit, leave out the heartbeat history, which refills."""
+    """Encode a client's first view. If it exceeds the frame limit, leave out the histories that refill."""
     try:
         return CONTROL.encode(Welcome(name, view))
     except ProtocolError:
-        return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={})))
+        return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={}, traffic=without_backlog(view.traffic))))
 
 
 def _links_of(event: Event) -> int:
@@ -132,6 +133,10 @@ def _periodic_kind(event: Event) -> tuple[str, ...] | None:
             return ("ops",)
         case Heartbeat():
             return ("tick",)
+        case TrafficCounted():
+            return ("traffic",)
+        case MessagesLogged() | StderrLogged():
+            return (type(event).__name__,)  # large, so a client that falls behind misses some
     return None
 
 

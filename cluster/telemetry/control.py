@@ -66,6 +66,30 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
 SEED_MAX = 2**32 - 1
 
 
+class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of a lab of user-supplied nodes. `docs/own.md` describes the matching options."""
+
+    command: tuple[bytes, ...]  # the program and its arguments, in the file system's encoding
+    workload: str = "lin-kv"
+    python_path: bytes = b""  # the user's PYTHONPATH, which faultline overrides for its own processes
+    log_dir: str = ""  # for the nodes' stderr; "": temporary, in the run directory
+    for_us: Micros = 0  # lab time after which the run finishes; 0: at the `finish` command
+    latency_us: Micros = 0
+    latency_distribution: str = "constant"
+    topology: str = "grid"
+    availability: float = 0.0  # the required ratio of successful operations
+    consistency: tuple[str, ...] = ()
+    key_count: int = 0  # 0: the workload's default
+    max_txn_length: int = 4
+    max_writes_per_key: int = 16
+    leader_type: str = ""  # "": the common spellings of append_entries
+    leader_field: str = "term"
+    nemesis: tuple[str, ...] = ()
+    nemesis_interval_us: Micros = 0  # 0: 8 s faulty, 3 s healed
+    init_timeout_us: Micros = 10_000_000
+    logs_messages: bool = True  # emit `MessagesLogged`
+
+
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of a lab. Zero and empty values select a default."""
 
@@ -90,6 +114,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     node_entry: str = "cluster.node.process:run"
     client_entry: str = "cluster.workload.process:run"
     tuning: tuple[tuple[str, str], ...] = ()  # the (field, value) pairs of `--set`, applied after the profile
+    own: OwnSpec | None = None  # run a user's nodes, named in `members`, instead of the built-in ones
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
@@ -306,6 +331,8 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
         f: "read", "write" or "cas".
         value: `[new]` for a write, `[expected, new]` for a CAS; for a read, `[]` at invoke and `[value or None]` at ok.
         node: The node that responded, or else the one that received the request.
+        is_json: Whether this is an operation of a workload other than a register. `value` is then one JSON text.
+        is_final: Whether this is a final read, sent after the workload stopped and all faults were healed.
     """
 
     process: int
@@ -316,6 +343,8 @@ class HistoryLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
     at_us: Micros
     node: str
     error: str = ""
+    is_json: bool = False
+    is_final: bool = False
 
 
 class History(msgspec.Struct, frozen=True, array_like=True, tag="hist"):

@@ -15,6 +15,7 @@ from msgspec.structs import astuple
 
 from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role, is_node_id
 from cluster.telemetry import events as e
+from cluster.telemetry import traffic
 from cluster.telemetry.fold import PROCESS_STATES
 from cluster.telemetry.membership_events import GroupChanged
 from cluster.telemetry.view import LINE_CHARS_MAX
@@ -74,6 +75,13 @@ def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozense
 
 def _is_within_bounds(event: e.Event) -> bool:
     """Return whether all strings and tuples are within limits. The view retains events whatever their size."""
+    match event:
+        case traffic.MessagesLogged(records=records):
+            return all(len(record.body) + len(record.type) <= 2 * traffic.BODY_CHARS_MAX for record in records)
+        case traffic.StderrLogged(lines=lines):
+            return all(len(line.text) <= traffic.STDERR_CHARS_MAX for line in lines)
+        case traffic.TrafficCounted(nodes=nodes, links=links, types=types):
+            return len(nodes) <= NODES_MAX and len(links) <= traffic.LINKS_MAX and len(types) <= traffic.TYPES_MAX
     for value in astuple(event):
         kind = type(value)
         if ((kind is str or kind is bytes) and len(value) > TEXT_CHARS_MAX) or (
@@ -102,14 +110,21 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
         case e.NodeState(role=role, leader=leader) | e.RoleTaken(role=role, leader=leader):
             # The leader may be a former member that is not part of this lab.
             return role in _ROLES and (not leader or leader in known or is_node_id(leader))
+        case traffic.StderrLogged(lines=lines):
+            return all(line.node in known or _is_own_node_id(line.node) for line in lines)
         case e.ProcessChanged(state=state):
             return state in PROCESS_STATES
     return True
 
 
+def _is_own_node_id(text: str) -> bool:
+    return text == "n0" or is_node_id(text)
+
+
 def _is_possible_lab(lab: e.LabOpened, known: frozenset[NodeId]) -> bool:
     """Return whether the lab's parameters are valid. Panes scale by them."""
-    named = 0 < len(lab.nodes) == len(known) and all(map(is_node_id, lab.nodes)) and known.issuperset(lab.voters)
+    is_valid_id = _is_own_node_id if lab.kind == traffic.OWN else is_node_id
+    named = 0 < len(lab.nodes) == len(known) and all(map(is_valid_id, lab.nodes)) and known.issuperset(lab.voters)
     return named and 0 < lab.threshold < math.inf and lab.fanout >= 0 and (not lab.tuning or lab.tuning.is_plausible)
 
 

@@ -26,6 +26,7 @@ from cluster.telemetry.membership_events import GroupChanged as GroupChanged
 from cluster.telemetry.membership_events import NodeEnlisted as NodeEnlisted
 from cluster.telemetry.membership_events import NodeReady as NodeReady
 from cluster.telemetry.membership_events import SnapshotMade as SnapshotMade
+from cluster.telemetry.traffic import BUILT_IN, TrafficEvent
 from cluster.telemetry.violations import ViolationDetail
 
 # ---- events from nodes ----------------------------------------------------------------------------------------------
@@ -257,6 +258,10 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     committed: int = 0  # the commit index of the previous lab that used this data directory
     committed_term: int = 0
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
+    kind: str = BUILT_IN  # or `traffic.OWN`, in which case the Raft and gossip fields have no meaning
+    workload: str = ""  # of user-supplied nodes, such as "lin-kv"
+    program: str = ""  # the command line of user-supplied nodes, for display
+    log_dir: str = ""  # where their stderr is kept after the run
 
 
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
@@ -477,4 +482,4 @@ TruthEvent = (
     | Heartbeat
     | LabClosed
 )
-Event = NodeEvent | TruthEvent
+Event = NodeEvent | TruthEvent | TrafficEvent

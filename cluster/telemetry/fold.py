@@ -20,6 +20,7 @@ from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.membership import Membership
 from cluster.core.types import NodeId, Role
 from cluster.telemetry import events as e
+from cluster.telemetry import traffic as t
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -115,6 +116,8 @@ def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     node_count = "1 node" if len(event.nodes) == 1 else f"{len(event.nodes)} nodes"
     voter_count = "1 voter" if len(event.voters) == 1 else f"{len(event.voters)} voters"
     detail = f"{node_count}, {voter_count}, quorum {event.quorum}, profile {event.profile}"
+    if event.kind == t.OWN:
+        detail = f"{node_count} of {event.program}, workload {event.workload}"
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
 
@@ -170,6 +173,8 @@ def _unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
 
 
 def _node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
+    if view.is_own:
+        return _add_log_line(view, event.at_us, event.node, "READY", "acknowledged init", pid=event.pid)
     entries = "1 entry" if event.recovered == 1 else f"{event.recovered} entries"
     recovered = f"recovered term {event.term} and {entries}" if event.term else "empty disk"
     return _add_log_line(
@@ -200,7 +205,8 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
     view = _update_role(view, event)
     if event.role == "leader":
         view = begin_leader_term(view, event)
-        return _add_log_line(view, event.at_us, event.node, "LEADER", f"term {event.term}: {event.why}")
+        text = event.why if view.is_own and not event.term else f"term {event.term}: {event.why}"
+        return _add_log_line(view, event.at_us, event.node, "LEADER", text)
     if event.role in ("candidate", "precandidate"):
         election_term = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
@@ -475,6 +481,29 @@ def _lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
     return _add_log_line(view, event.at_us, "", "LAB", event.why)
 
 
+# ---- user-supplied nodes --------------------------------------------------------------------------------------------
+
+_PHASE_TEXTS = {
+    t.RUNNING: "all nodes are initialized; workload started",
+    t.FINISHING: "faults healed; running final reads and checks",
+    t.FINISHED: "final checks finished",
+}
+
+
+def _traffic(view: ClusterView, event: t.TrafficEvent) -> ClusterView:
+    return replace(view, traffic=t.fold_traffic(view.traffic, event))
+
+
+def _phase_changed(view: ClusterView, event: t.PhaseChanged) -> ClusterView:
+    text = event.detail or _PHASE_TEXTS.get(event.phase, event.phase)
+    return _add_log_line(_traffic(view, event), event.at_us, "", "LAB", text)
+
+
+def _intervened(view: ClusterView, event: t.Intervened) -> ClusterView:
+    text = f"{event.text} by {event.by}"
+    return _add_log_line(_traffic(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
+
+
 RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.LabOpened: _lab_opened,
     e.NodeEnlisted: _node_enlisted,
@@ -510,4 +539,12 @@ RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.FreezeChanged: _freeze_changed,
     e.Heartbeat: _heartbeat,
     e.LabClosed: _lab_closed,
+    t.TrafficCounted: _traffic,
+    t.MessagesLogged: _traffic,
+    t.StderrLogged: _traffic,
+    t.StdinWritten: _evidence_only,
+    t.InterceptionChanged: _traffic,
+    t.RunChecked: _traffic,
+    t.PhaseChanged: _phase_changed,
+    t.Intervened: _intervened,
 }

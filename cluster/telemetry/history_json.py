@@ -8,6 +8,9 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+
+from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.control import RESET, HistoryLine
 
 _NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
@@ -15,6 +18,8 @@ _NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
 
 def to_json_record(line: HistoryLine) -> dict[str, Any]:
     """Return the JSON fields of a line. There is no index: lines arrive in any order, and `time` orders them."""
+    if line.is_json:
+        return _to_workload_record(line)
     value: Any = list(line.value)
     if line.f != "cas":
         value = line.value[0] if line.value else None
@@ -28,3 +33,24 @@ def to_json_record(line: HistoryLine) -> dict[str, Any]:
         "node": line.node,
         "error": line.error or None,
     }
+
+
+def decode_json_value(line: HistoryLine) -> Any:
+    """Return the value of a line with `is_json`, or None if it has no valid one."""
+    try:
+        return msgspec.json.decode(line.value[0] or "null") if line.value else None
+    except UNDECODABLE:
+        return None
+
+
+def _to_workload_record(line: HistoryLine) -> dict[str, Any]:
+    record = {
+        "time": line.at_us * 1_000,
+        "type": line.kind,
+        "process": line.process,
+        "f": line.f,
+        "value": decode_json_value(line),
+        "node": line.node,
+        "error": line.error or None,
+    }
+    return record | {"final": True} if line.is_final else record

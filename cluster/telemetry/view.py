@@ -11,6 +11,7 @@ from __future__ import annotations
 import msgspec
 from msgspec.structs import replace
 
+from cluster.commands.dialect import LAB, OWN_LAB, Dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -29,13 +30,16 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteGiven,
 )
+from cluster.telemetry.traffic import OWN, TrafficView
 
 LOG_LINES_MAX = 1_000
 # Short enough that the whole view fits in the one frame that an attaching client receives.
 LINE_CHARS_MAX = 600
 # Kinds of lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
 # nodes suspecting each other cannot evict the partition that caused it.
-LANDMARKS = frozenset({"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE"})
+LANDMARKS = frozenset(
+    {"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE", "MANUAL"}
+)
 SERIES_MAX = 240  # samples of half a second
 SAMPLE_US: Micros = 500_000
 LEADER_TERMS_MAX = 64
@@ -316,6 +320,17 @@ class ClusterView(msgspec.Struct, frozen=True):
     heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by observer, oldest first
     process_changes: tuple[ProcessChange, ...] = ()  # oldest first
     partitions: tuple[Connectivity, ...] = ()  # oldest first
+    traffic: TrafficView = TrafficView()  # empty unless `is_own`
+
+    @property
+    def is_own(self) -> bool:
+        """Whether the lab runs a user's own nodes instead of the built-in ones."""
+        return self.lab is not None and self.lab.kind == OWN
+
+    @property
+    def dialect(self) -> Dialect:
+        """The dialect in which commands for this lab are parsed."""
+        return OWN_LAB if self.is_own else LAB
 
     @property
     def tuning(self) -> Tuning | None:

@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from cluster.telemetry.events import Event
+from cluster.telemetry.traffic import StdinWritten
 from cluster.text.escaping import escape_controls
 
 
@@ -45,6 +46,9 @@ def command(file: str, kind: str) -> int:
 
 def _fields_by_name(event: Event) -> dict[str, object]:
     """Convert an event to a dict with named fields. The wire format uses positional arrays."""
+    if isinstance(event, StdinWritten):
+        text = event.data.decode(errors="replace")
+        return {"event": "StdinWritten", "at_us": event.at_us, "node": event.node, "epoch": event.epoch, "data": text}
     return {"event": type(event).__name__} | _json_fields(event)
 
 
@@ -59,6 +63,8 @@ def _json_value(value: object) -> object:
         return _json_fields(value)
     if isinstance(value, tuple):
         return [_json_value(item) for item in value]
+    if isinstance(value, dict):
+        return {str(key): item for key, item in value.items()}
     if isinstance(value, bytes):  # only `NodeState.heartbeats`
         from cluster.telemetry.heartbeat_reports import decode_report
 

@@ -27,7 +27,12 @@ _UNFINISHED = (CommandOutcome.NOT_RUN, CommandOutcome.NO_RESPONSE, CommandOutcom
 
 
 def is_cluster_ready(view: ClusterView) -> bool:
-    """Return whether every node runs and has reported its state, and one of them leads."""
+    """Return whether every node runs and has reported its state, and one of them leads.
+
+    User-supplied nodes are ready once all have acknowledged `init`.
+    """
+    if view.is_own:
+        return bool(view.traffic.started_us)
     known = view.nodes.values()
     return (
         bool(known)

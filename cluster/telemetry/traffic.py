@@ -1,0 +1,322 @@
+"""The events of a lab that runs a user's own nodes (`faultline own`), and `TrafficView`, the state derived from them.
+
+Such nodes emit no telemetry, so everything here was observed by the router. All text that originates from a node is
+untrusted, and must be escaped for display.
+
+Recordings decode the events by position: append new fields, and give them defaults.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.core.types import Micros, NodeId
+
+BUILT_IN: Final = "built-in"  # values of `LabOpened.kind`
+OWN: Final = "own"
+
+CLIENTS: Final = "clients"  # all clients together, as one end of a link
+
+# The phases of a run, in order. A run that cannot start or continue is `FAILED`.
+STARTING: Final = "starting"  # waiting for every node to acknowledge `init`
+RUNNING: Final = "running"
+FINISHING: Final = "finishing"  # faults are healed; final reads and checks are in progress
+FINISHED: Final = "finished"
+FAILED: Final = "failed"
+
+# The states of a message.
+IN_FLIGHT: Final = "in-flight"
+HELD: Final = "held"
+DELIVERED: Final = "delivered"
+DROPPED: Final = "dropped"
+
+BODY_CHARS_MAX: Final = 512
+MESSAGES_MAX: Final = 2_000
+HELD_MAX: Final = 500
+STDERR_LINES_MAX: Final = 1_000  # per node
+STDERR_CHARS_MAX: Final = 400
+LINKS_MAX: Final = 2_500
+TYPES_MAX: Final = 64
+INTERVENTIONS_MAX: Final = 200
+
+
+class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A message and its latest state. A later record with the same `id` replaces it.
+
+    Attributes:
+        id: The message's number, which commands write as `m1207`.
+        sender: The node, client or service that wrote the message. It differs from `src` in a forwarded request.
+        body: The start of the body's JSON text.
+        size_bytes: The size of the whole line.
+        changed_us: When the message entered `state`.
+        reason: Why it was dropped: "partition", "loss", "down", "overflow" or "manual".
+        fault: The ID of the fault that dropped or delayed it, or 0.
+        cause: The ID of the message that caused it, or 0.
+        cause_kind: "request" (it is the response), "input" (the sender's preceding input), "timer" (the sender had no
+            recent input), "client" (a new client request) or "manual".
+        is_manual: Whether an operator held, released, dropped, edited, duplicated or sent it.
+    """
+
+    id: int
+    sent_us: Micros
+    sender: str
+    src: str
+    dest: str
+    type: str
+    body: str
+    size_bytes: int
+    state: str
+    changed_us: Micros
+    reason: str = ""
+    fault: int = 0
+    cause: int = 0
+    cause_kind: str = ""
+    is_manual: bool = False
+
+
+class StderrLine(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    at_us: Micros
+    node: NodeId
+    text: str
+
+
+class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """One node's resource usage and message counters. CPU and memory include its child processes.
+
+    Attributes:
+        unread: The lines that were delivered to the node but are still in its stdin pipe or queued for it.
+        pending: The client requests to the node that have no response yet.
+        round_trip_us: The smoothed time from a request to this node until its response, or 0 if not measured.
+        unsolicited: The node's responses to clients that matched no request.
+        is_throttled: Whether the router has stopped reading the node's stdout because a receiver's queue is full.
+    """
+
+    node: NodeId
+    sent: int = 0
+    received: int = 0
+    unread: int = 0
+    unread_age_us: Micros = 0
+    pending: int = 0
+    round_trip_us: Micros = 0
+    unsolicited: int = 0
+    cpu_percent: float = 0.0
+    memory_bytes: int = 0
+    is_throttled: bool = False
+
+
+class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The totals and current rates of one direction between two nodes, a node and a service, or a node and `CLIENTS`.
+
+    `sent` includes dropped messages. `fault` is the ID of the last fault that dropped one, or 0.
+    """
+
+    source: str
+    target: str
+    sent: int
+    sent_bytes: int
+    dropped: int
+    in_flight: int
+    held: int
+    sent_per_s: float
+    dropped_per_s: float
+    fault: int
+
+
+class TypeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The totals and current rate of one message type."""
+
+    type: str
+    sent: int
+    sent_bytes: int
+    dropped: int
+    sent_per_s: float
+
+
+class TrafficCounted(msgspec.Struct, frozen=True, array_like=True, tag="traffic"):
+    """The router's counters, twice per second.
+
+    Attributes:
+        links: The links that have carried a message, or the busiest `LINKS_MAX` of them.
+        server_messages: The messages between nodes and services, which excludes those from and to clients.
+        node_messages: The messages between two different nodes.
+        late: The responses that arrived after the client's timeout.
+        stale_leaders: The nodes that still act as leader although another has succeeded them, with their terms.
+        drops_by_fault: The number of messages that each fault has dropped, by fault ID.
+        cpu_us: The router's own CPU time.
+    """
+
+    at_us: Micros
+    nodes: tuple[NodeTraffic, ...] = ()
+    links: tuple[LinkTraffic, ...] = ()
+    types: tuple[TypeTraffic, ...] = ()
+    messages: int = 0
+    server_messages: int = 0
+    node_messages: int = 0
+    dropped: int = 0
+    late: int = 0
+    timeouts: int = 0
+    stale_leaders: dict[NodeId, int] = {}
+    drops_by_fault: dict[int, int] = {}
+    cpu_us: Micros = 0
+    memory_bytes: int = 0
+
+
+class MessagesLogged(msgspec.Struct, frozen=True, array_like=True, tag="messages"):
+    """New messages and state changes. `skipped` counts the messages above the rate limit, which have no record."""
+
+    at_us: Micros
+    records: tuple[MessageRecord, ...]
+    skipped: int = 0
+
+
+class StderrLogged(msgspec.Struct, frozen=True, array_like=True, tag="stderr"):
+    """New stderr lines. `skipped` counts the lines above the rate limit, which are only in the log files."""
+
+    at_us: Micros
+    lines: tuple[StderrLine, ...]
+    skipped: int = 0
+
+
+class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
+    """Bytes written to the stdin of a node's process number `epoch`. Only recordings contain this event."""
+
+    at_us: Micros
+    node: NodeId
+    epoch: int
+    data: bytes
+
+
+class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
+    """The run entered a new phase. For `FAILED`, `detail` is the error message."""
+
+    at_us: Micros
+    phase: str
+    detail: str = ""
+
+
+class Intervened(msgspec.Struct, frozen=True, array_like=True, tag="manual"):
+    """An operator or script manipulated messages with the command `text`."""
+
+    at_us: Micros
+    text: str
+    by: str
+
+
+class InterceptionChanged(msgspec.Struct, frozen=True, array_like=True, tag="intercept"):
+    """The active `hold` and `break` rules, as commands, and the ID of the message at which the lab is stopped, or 0."""
+
+    at_us: Micros
+    rules: tuple[str, ...] = ()
+    stopped_at: int = 0
+
+
+class RunChecked(msgspec.Struct, frozen=True, array_like=True, tag="checked"):
+    """The results of the final checks that `ClusterView.checks` does not hold.
+
+    Attributes:
+        vacuous: Why the run proves nothing even if all checks pass, or "".
+        witness: The operations that prove the workload checker's violation.
+        notes: Advice and remarks for the report.
+        metrics: Measurements by name, such as "server_messages_per_op". A name ends with its unit if it has one.
+    """
+
+    at_us: Micros
+    vacuous: str = ""
+    witness: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+    metrics: dict[str, float] = {}
+
+
+TrafficEvent = (
+    TrafficCounted
+    | MessagesLogged
+    | StderrLogged
+    | StdinWritten
+    | PhaseChanged
+    | Intervened
+    | InterceptionChanged
+    | RunChecked
+)
+
+
+class TrafficView(msgspec.Struct, frozen=True):
+    """The observed state of a lab of user-supplied nodes. Sequences are oldest first.
+
+    Attributes:
+        failure: The error message if `phase` is `FAILED`.
+        started_us: When the workload started, which is time zero of scripts; 0 before that.
+        messages: The newest messages, by ID.
+        held: The messages that are held now, by ID, even if `messages` no longer has them.
+    """
+
+    phase: str = STARTING
+    failure: str = ""
+    started_us: Micros = 0
+    counts: TrafficCounted = TrafficCounted(0)
+    messages: dict[int, MessageRecord] = {}
+    held: dict[int, MessageRecord] = {}
+    messages_skipped: int = 0
+    stderr: dict[NodeId, tuple[StderrLine, ...]] = {}
+    stderr_skipped: int = 0
+    interventions: tuple[Intervened, ...] = ()
+    interception: InterceptionChanged = InterceptionChanged(0)
+    result: RunChecked | None = None
+
+
+def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
+    """Return the state after `event`."""
+    match event:
+        case TrafficCounted():
+            return replace(traffic, counts=event)
+        case MessagesLogged():
+            return _with_messages(traffic, event)
+        case StderrLogged():
+            return _with_stderr(traffic, event)
+        case PhaseChanged():
+            return _with_phase(traffic, event)
+        case Intervened():
+            return replace(traffic, interventions=(*traffic.interventions, event)[-INTERVENTIONS_MAX:])
+        case InterceptionChanged():
+            return replace(traffic, interception=event)
+        case RunChecked():
+            return replace(traffic, result=event)
+        case StdinWritten():
+            return traffic
+
+
+def _with_phase(traffic: TrafficView, event: PhaseChanged) -> TrafficView:
+    if event.phase == RUNNING:
+        return replace(traffic, phase=RUNNING, started_us=event.at_us)
+    return replace(traffic, phase=event.phase, failure=event.detail if event.phase == FAILED else "")
+
+
+def _with_messages(traffic: TrafficView, event: MessagesLogged) -> TrafficView:
+    messages = dict(traffic.messages)
+    held = dict(traffic.held)
+    for record in event.records:
+        messages[record.id] = record
+        if record.state != HELD:
+            held.pop(record.id, None)
+        elif len(held) < HELD_MAX or record.id in held:
+            held[record.id] = record
+    newest = {number: messages[number] for number in sorted(messages)[-MESSAGES_MAX:]}
+    return replace(traffic, messages=newest, held=held, messages_skipped=traffic.messages_skipped + event.skipped)
+
+
+def _with_stderr(traffic: TrafficView, event: StderrLogged) -> TrafficView:
+    added: dict[NodeId, list[StderrLine]] = {}
+    for line in event.lines:
+        added.setdefault(line.node, []).append(line)
+    stderr = dict(traffic.stderr)
+    for node, lines in added.items():
+        stderr[node] = (*stderr.get(node, ()), *lines)[-STDERR_LINES_MAX:]
+    return replace(traffic, stderr=stderr, stderr_skipped=traffic.stderr_skipped + event.skipped)
+
+
+def without_backlog(traffic: TrafficView) -> TrafficView:
+    """Keep only the last few stderr lines and messages, so that the view fits in one frame."""
+    stderr = {node: lines[-10:] for node, lines in traffic.stderr.items()}
+    return replace(traffic, stderr=stderr, messages=dict(list(traffic.messages.items())[-100:]))
