@@ -111,7 +111,7 @@ class RingStoreNode:
             case store.SeedsDiscovered(seeds=seeds):
                 effects += shadow.on_seeds(seeds, now)
             case store.RequestReceived(token=token):
-                effects.append(store.SendReply(token, Reply("fail", "this node has not found the others yet")))
+                effects.append(store.SendReply(token, Reply("fail", "this node has not joined the ring yet")))
             case _:
                 pass
         if shadow.up:

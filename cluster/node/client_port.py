@@ -23,7 +23,7 @@ from cluster.node.inbox import Inbox
 
 INFLIGHT_MAX: Final = 1_024
 # Replaces a reply, such as a large scan, that does not fit in one frame.
-_REPLY_TOO_LARGE = "the answer does not fit a frame: ask for fewer keys"
+_REPLY_TOO_LARGE = "the response exceeds the frame size limit: request fewer keys"
 _WATCH_COMMANDS: Final = frozenset({Acknowledge, Unwatch})
 
 
@@ -71,7 +71,7 @@ class ClientPort:
         if session.inflight >= INFLIGHT_MAX:
             error = "too many requests in flight"
         elif request.id in session.watches:
-            error = "this request id is that of an open watch"
+            error = "request ID is already in use by an open watch"
         else:
             assert full, "no other rejection reason exists"
             self._inbox.count_rejection()

@@ -67,7 +67,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         outcome = self.run.outcome()
         violation = outcome.violation
         if violation is None:
-            raise NotReached(f"nothing to blame: no invariant is violated in {self.run.steps_available:,} steps")
+            raise NotReached(f"no violation to analyze: all invariants hold for {self.run.steps_available:,} steps")
         blame = find_culprit_step(self.run.setup, violation.check_name, self.run.violation_step)
         self.step = blame.step
         several = len(self.run.setup.mistakes) > 1

@@ -267,7 +267,7 @@ class World:
     def _start_rumour(self, text: str, roster: Roster) -> None:
         running = roster.running
         if not running:
-            raise UsageError("no node is running to receive the rumour")
+            raise UsageError("no node is running to receive the rumor")
         self.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")
 
     def _wipe(self, wipe: model.Wipe) -> None:

@@ -50,9 +50,9 @@ class Connection:
                 sent = True
                 return await reply_future
         except TimeoutError:
-            return Reply("unknown", error="timeout") if sent else Reply("fail", error="no connection in time")
+            return Reply("unknown", error="timeout") if sent else Reply("fail", error="connection timed out")
         except OSError as error:
-            return Reply("fail", error=f"no connection: {error.strerror or error}")
+            return Reply("fail", error=f"cannot connect: {error.strerror or error}")
         except ProtocolError as error:
             return Reply("fail", error=str(error))
 
@@ -64,9 +64,9 @@ class Connection:
                 self._next_id += 1
                 return connection.watch(self._next_id, watch)
         except TimeoutError:
-            return _ended_stream("no connection in time")
+            return _ended_stream("connection timed out")
         except (OSError, ProtocolError) as error:
-            return _ended_stream(f"no connection: {error}")
+            return _ended_stream(f"cannot connect: {error}")
 
     def close(self) -> None:
         """Close the connection. Pending requests become unknown."""

@@ -44,7 +44,7 @@ class Router:
 
     async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
         """Send an operation, following redirects. Return the reply and the last node tried."""
-        reply = Reply("fail", error="nobody was asked")
+        reply = Reply("fail", error="no node was contacted")
         recipient = self.target
         for _ in range(_REDIRECTS_MAX + 1):
             recipient = self.target

@@ -51,7 +51,7 @@ class StoreClient:
         except TimeoutError:
             error = f"{node}: request timed out"
         except OSError as failure:
-            error = f"{node}: no connection: {failure.strerror or failure}"
+            error = f"{node}: cannot connect: {failure.strerror or failure}"
         except ProtocolError as failure:
             error = f"{node}: {failure}"
         return Reply("unknown" if sent and isinstance(request, Write) else "fail", error)

@@ -89,16 +89,16 @@ def to_bytes(image: Image) -> bytes:
 def from_bytes(data: bytes | bytearray | memoryview) -> Image:
     """Decode and validate an image. Raise `ProtocolError` if it is invalid, or `NewerFormat` for a later version."""
     if len(data) > IMAGE_BYTES_MAX:
-        raise ProtocolError(f"snapshot image of {len(data)} bytes exceeds the limit of {IMAGE_BYTES_MAX}")
+        raise ProtocolError(f"snapshot of {len(data)} bytes exceeds the limit of {IMAGE_BYTES_MAX}")
     try:
         version = _header_decoder.decode(data).version
         if version > IMAGE_VERSION:
             raise NewerFormat("a snapshot", "store image", version, IMAGE_VERSION)
         if version != IMAGE_VERSION:
-            raise ProtocolError(f"image has version {version}, expected {IMAGE_VERSION}")
+            raise ProtocolError(f"unsupported snapshot version {version}, expected {IMAGE_VERSION}")
         image = _image_decoder.decode(data)
     except UNDECODABLE as error:
-        raise ProtocolError(f"malformed image: {error}") from error
+        raise ProtocolError(f"malformed snapshot: {error}") from error
     _check_consistency(image)
     return image
 
@@ -111,21 +111,21 @@ def _check_consistency(image: Image) -> None:
         or counters.compacted > counters.revision
         or counters.digest >= 1 << 32
     ):
-        raise ProtocolError("malformed image: inconsistent counters")
+        raise ProtocolError("malformed snapshot: inconsistent counters")
     if counters.revision != (image.changes[-1].mod_revision if image.changes else counters.compacted):
-        raise ProtocolError("malformed image: the store revision does not match the last change")
+        raise ProtocolError("malformed snapshot: the store revision does not match the last change")
     if not (
         _is_increasing(item.key for item in image.base)
         and all(_has_valid_revisions(item, counters.compacted) for item in image.base)
     ):
-        raise ProtocolError("malformed image: keys are out of order or have impossible revisions")
+        raise ProtocolError("malformed snapshot: keys are out of order or have impossible revisions")
     if not (
         _is_increasing(lease.lease for lease in image.leases)
         and _is_increasing(session.session for session in image.sessions)
     ):
-        raise ProtocolError("malformed image: leases or sessions are out of order")
+        raise ProtocolError("malformed snapshot: leases or sessions are out of order")
     if not all(_is_valid_session(session, counters) for session in image.sessions):
-        raise ProtocolError("malformed image: invalid session state")
+        raise ProtocolError("malformed snapshot: invalid session state")
 
 
 def _is_increasing(values: Iterable[int] | Iterable[str]) -> bool:

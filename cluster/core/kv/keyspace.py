@@ -92,7 +92,7 @@ class Keyspace:
             found.append((key, self._items[key].value))
             size += len(key) + len(found[-1][1])
             if size > REPLY_CHARS_MAX:
-                return self.fail(f"scan exceeds {REPLY_CHARS_MAX} characters: narrow it")
+                return self.fail(f"scan exceeds {REPLY_CHARS_MAX} characters: use a longer prefix")
         return Reply("ok", None, self.revision, items=tuple(found))
 
     def page(self, request: Range, chars_max: int) -> Reply:
@@ -192,7 +192,7 @@ class Keyspace:
             item = items.pop(change.key, None)
             if not (last_revision <= change.mod_revision <= self.revision and _is_valid_next_change(change, item)):
                 raise ProtocolError(
-                    f"malformed image: invalid change of {change.key!r} at revision {change.mod_revision}"
+                    f"malformed snapshot: invalid change of {change.key!r} at revision {change.mod_revision}"
                 )
             last_revision = change.mod_revision
             self.history.changes.append(change)
@@ -204,7 +204,7 @@ class Keyspace:
         for item in items.values():
             if item.lease:
                 if item.lease not in self.leases:
-                    raise ProtocolError(f"malformed image: key {item.key!r} refers to an unknown lease")
+                    raise ProtocolError(f"malformed snapshot: key {item.key!r} refers to an unknown lease")
                 self.leases.attach(item.lease, item.key)
 
 

@@ -22,7 +22,7 @@ FUTURE = "required revision is a future revision"
 NO_LEASE = "requested lease not found"
 NO_SESSION = "session expired or never opened"
 NO_SPACE = "database space exceeded"
-SLOW_WATCHER = "watcher too slow: batches not acknowledged while the store went on"
+SLOW_WATCHER = "watch canceled: the client has too many unacknowledged batches"
 
 LINEARIZABLE, LEASE, SERIALIZABLE = MODES = "linearizable", "lease", "serializable"
 

@@ -122,7 +122,7 @@ class Store(Keyspace):
             try:
                 command = decode(data) if data else None
             except UNDECODABLE as error:
-                add_reply(self.fail(f"log entry holds no write: {error}"))
+                add_reply(self.fail(f"log entry is not a valid write: {error}"))
                 continue
             # Fast path: a put this short cannot exceed any limit, so it needs no validation.
             if (

@@ -114,14 +114,14 @@ def _check_watch(watch: Watch) -> str:
 def _check_grant(grant: Grant) -> str:
     if LEASE_TTL_MIN_US <= grant.ttl_us <= LEASE_TTL_MAX_US:
         return ""
-    return f"a lease lasts from {LEASE_TTL_MIN_US // 1_000} ms to {LEASE_TTL_MAX_US // SECOND} s"
+    return f"lease TTL must be from {LEASE_TTL_MIN_US // 1_000} ms to {LEASE_TTL_MAX_US // SECOND} s"
 
 
 def _check_in_session(request: InSession) -> str:
     if not 1 <= request.unanswered <= request.sequence <= _COUNT_MAX:
-        return "a session's sequence begins at 1 and is not below the first unanswered one"
+        return "session sequence number must be at least 1, and not below that of the oldest pending write"
     if request.sequence - request.unanswered >= SESSION_WINDOW:
-        return f"more than {SESSION_WINDOW} writes of a session unanswered"
+        return f"too many pending writes in the session (maximum {SESSION_WINDOW})"
     return validation_error(request.write)
 
 
@@ -134,7 +134,7 @@ def _check_span(request: DeleteRange | Range | Watch) -> str:
 
 
 def _check_mode(mode: str) -> str:
-    return "" if mode in MODES else f"a read is {', '.join(MODES[:-1])} or {MODES[-1]}"
+    return "" if mode in MODES else f"read mode must be {', '.join(MODES[:-1])} or {MODES[-1]}"
 
 
 def _check_number(number: int, field: str) -> str:
@@ -146,7 +146,7 @@ def _check_number(number: int, field: str) -> str:
 
 def _check_transaction(txn: Txn) -> str:
     if max(len(txn.compares), len(txn.then), len(txn.otherwise)) > TXN_STEPS_MAX:
-        return f"more than {TXN_STEPS_MAX} steps in a transaction"
+        return f"too many operations in the transaction (maximum {TXN_STEPS_MAX})"
     for compare in txn.compares:
         if reason := _check_compare(compare):
             return reason
@@ -163,13 +163,13 @@ def _check_transaction(txn: Txn) -> str:
 
 def _check_compare(compare: Compare) -> str:
     if compare.target not in _TARGETS or compare.relation not in _RELATIONS:
-        return f"a comparison is of {', '.join(_TARGETS)} by {', '.join(_RELATIONS)}"
+        return f"invalid comparison: expected a target ({', '.join(_TARGETS)}) and an operator ({' '.join(_RELATIONS)})"
     if compare.target == "value":
         if isinstance(compare.operand, str):
             return size_error(compare.key, compare.operand)
-        return "a value compares with a text"
+        return "invalid comparison: the operand for value must be a string"
     if isinstance(compare.operand, str):
-        return f"{compare.target} compares with a number"
+        return f"invalid comparison: the operand for {compare.target} must be a number"
     return size_error(compare.key, "") or _check_number(compare.operand, compare.target)
 
 
@@ -178,7 +178,7 @@ def _check_written_once(branch: Sequence[TxnStep]) -> str:
     keys = [step.key for step in branch if isinstance(step, (Put, Delete))]
     spans = [(step.first, step.end) for step in branch if isinstance(step, DeleteRange)]
     if len(keys) != len(dict.fromkeys(keys)) or any(span.contains(*bounds, key) for bounds in spans for key in keys):
-        return "a transaction writes a key once"
+        return "duplicate key: a transaction can write each key only once"
     return ""
 
 

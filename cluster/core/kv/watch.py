@@ -60,7 +60,7 @@ class Watches:
     def open(self, token: int, watch: Watch, store: Keyspace) -> WatchReply:
         """Start a watch. Return its initial empty batch, or a failure if it cannot be created."""
         if len(self._watchers) >= WATCHERS_MAX:
-            return WatchReply(token, store.fail(f"more than {WATCHERS_MAX} watches at this node"), False)
+            return WatchReply(token, store.fail(f"too many watches on this node (maximum {WATCHERS_MAX})"), False)
         if 0 < watch.revision <= store.history.compacted:
             return WatchReply(token, store.fail(COMPACTED), False)
         revision = watch.revision or store.revision + 1

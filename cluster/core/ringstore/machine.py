@@ -241,9 +241,9 @@ class RingStore:
 def _validation_error(request: Write | Read) -> str:
     """Return the reason why `request` is invalid, or "" if it is valid."""
     if request.level not in LEVELS:
-        return f"{request.level} is no consistency level: {', '.join(LEVELS)}"
+        return f"unknown consistency level {request.level} (choose from {', '.join(LEVELS)})"
     if isinstance(request, Write) and not 0 < len(request.values) <= COLUMNS_MAX:
-        return f"a write has 1 to {COLUMNS_MAX} columns"
+        return f"a write must have 1 to {COLUMNS_MAX} columns"
     return ""
 
 

@@ -25,7 +25,7 @@ from cluster.core.types import NodeId
 
 IN_FLIGHT_MAX = 4_096
 NO_CLIENT = 0  # the token of a background read; client tokens start at 1
-NO_MEMBER = "this node is no member of the ring now"
+NO_MEMBER = "this node is not a member of the ring"
 BLOCKING = "blocking"
 BACKGROUND = "background"
 OFF = "off"
@@ -59,7 +59,7 @@ class ReadCoordinator:
         state = self._state
         replicas = state.placement.of(read.key)
         if read.level == EACH_QUORUM:
-            state.reply(token, Reply("fail", "EACH_QUORUM is for writes only"))
+            state.reply(token, Reply("fail", "EACH_QUORUM is supported only for writes"))
             return
         if len(self._pending_reads) >= IN_FLIGHT_MAX:
             state.reply(token, Reply("fail", "overloaded"))
@@ -229,7 +229,7 @@ class ReadCoordinator:
         if pending_read.token != NO_CLIENT:
             self._state.reply(
                 pending_read.token,
-                Reply("fail", "too few replicas answered in time", nodes=tuple(pending_read.digests)),
+                Reply("fail", "timed out waiting for enough replicas to respond", nodes=tuple(pending_read.digests)),
             )
             self._state.trace("read", key=pending_read.read.key, responders=[], heard=list(pending_read.digests))
 

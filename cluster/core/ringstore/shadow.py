@@ -113,7 +113,7 @@ class ShadowRound:
         if self._is_seed and timed_out:
             return self._start_serving("seed timed out waiting for peers")
         if self._policy.saved_peers and len(self._waiting) + 1 >= self._majority:
-            return self._start_serving("quorum of saved peers is starting")
+            return self._start_serving("a quorum of the known peers is also starting")
         if not timed_out:
             return []
         self._ends_us = None

@@ -111,7 +111,7 @@ class WriteCoordinator:
                 pending_write,
                 Reply(
                     "unknown",
-                    "too few replicas answered in time",
+                    "timed out waiting for enough replicas to respond",
                     pending_write.stamp,
                     nodes=tuple(pending_write.heard),
                 ),

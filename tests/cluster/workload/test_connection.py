@@ -71,7 +71,7 @@ async def test_handshake_timeout_is_a_failure() -> None:
     async with silent_server(lambda reader, writer: None) as port:
         client = Connection("c1", port, SECRET)
         reply = await client.request(Put("k", "v"), 50 * MS)
-        assert (reply.outcome, reply.error) == ("fail", "no connection in time")
+        assert (reply.outcome, reply.error) == ("fail", "connection timed out")
 
 
 async def test_malformed_response_is_a_failure() -> None:

@@ -56,7 +56,7 @@ ACTIONS = (
         command="partition {sides}",
         role="operator",
         description="Partition the marked nodes (default: a minority that includes the leader). Shows a preview first.",
-        keywords="split the network: lose the majority",
+        keywords="partition the network to lose quorum",
     ),
     Action(
         name="isolate",
@@ -197,7 +197,7 @@ ACTIONS = (
         role="operator",
         label="Reset",
         description="Restart the cluster with empty disks.",
-        keywords="start over with empty disks",
+        keywords="reset the cluster and erase its disks",
     ),
     Action(
         name="transfer",
@@ -431,7 +431,7 @@ ACTIONS = (
         group="screens",
         label="Raft",
         description="Logs, leader terms, replication progress, and what blocks commits.",
-        keywords="see why nothing commits, or who leads",
+        keywords="see the leader and why commits stall",
         order=2,
     ),
     Action(

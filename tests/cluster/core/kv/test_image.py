@@ -129,7 +129,7 @@ COUNTERS, BASE, CHANGES, LEASES, SESSIONS = 1, 2, 3, 4, 5
         ((SESSIONS, 0, 1), 99 * SECOND, "invalid session"),
         ((SESSIONS, 0, 3), 2, "invalid session"),
         ((SESSIONS, 0, 4, 0, 0), 2, "invalid session"),
-        ((SESSIONS, 0, 4, 0, 1), "no reply", "malformed image"),
+        ((SESSIONS, 0, 4, 0, 1), "no reply", "malformed snapshot"),
     ],
 )
 def test_inconsistent_image_is_rejected(path: tuple[int, ...], value: object, reason: str) -> None:

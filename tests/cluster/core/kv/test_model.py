@@ -204,7 +204,7 @@ class StoreMachine(RuleBasedStateMachine):
     def txn(self, compares: list[Compare], then: list[TxnStep], otherwise: list[TxnStep]) -> None:
         reply = self.apply(Txn(tuple(compares), tuple(then), tuple(otherwise)))
         if any(self.writes_twice(branch) for branch in (then, otherwise)):
-            assert "writes a key once" in reply.error
+            assert "duplicate key" in reply.error
             return
         holds = all(compared(each, self.model.now.get(each.key)) for each in compares)
         branch = then if holds else otherwise

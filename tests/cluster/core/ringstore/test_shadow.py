@@ -61,7 +61,7 @@ def test_all_nodes_exit_when_the_only_seed_is_down() -> None:
     start(lab, *NAMES[1:])
     lab.run_ms(2_900)
     assert running(lab) == NAMES[1:]
-    assert lab.call("n5", Read(KEYS[0], "ONE")).error == "this node has not found the others yet"
+    assert lab.call("n5", Read(KEYS[0], "ONE")).error == "this node has not joined the ring yet"
     lab.run_ms(200)
     assert running(lab) == []
     assert lab.traced("gave_up") == [{"seeds": ["n1"]}] * 8

@@ -74,7 +74,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     ]
     lines += fit_paragraphs(sentences, free_rows, "  … more: press z to zoom")
     if unsuspected:
-        lead = "  seen alive by all: " if width >= 48 else "  not suspected: "
+        lead = "  marked up by all nodes: " if width >= 48 else "  not suspected: "
         lines.append(((lead, "good"), (join_names(unsuspected, max(3, (width - 24) // 5)), "")))
     return fit(lines, width, height, ascii=ui.ascii)
 

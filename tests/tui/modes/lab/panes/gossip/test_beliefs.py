@@ -15,7 +15,7 @@ def test_converged_cluster_takes_one_line() -> None:
     text = lines(beliefs.rows(sample.healthy(), UiState(), 80, 10))
     assert text == [
         "Converged: one membership view across 5 running nodes",
-        "  seen alive by all: n1, n2, n3, n4 and n5",
+        "  marked up by all nodes: n1, n2, n3, n4 and n5",
     ]
 
 
