@@ -85,7 +85,7 @@ def _os_error_text(error: OSError) -> str:
     return _REASONS.get(error.errno, error.strerror or str(error))
 
 
-async def speaks_tls(address: Address) -> bool:
+async def uses_tls(address: Address) -> bool:
     """Return whether the server speaks TLS, regardless of whether its certificate is valid."""
     unverified = ssl.create_default_context()
     unverified.check_hostname = False

@@ -192,7 +192,7 @@ class ReadOnlyDebugger(Generic[R]):
         )
         if pattern is not None:
             self._check_nodes(pattern.nodes)
-            event = event_types(self.run.trace.protocols).get(pattern.what)
+            event = event_types(self.run.trace.protocols).get(pattern.event)
             if event is not None and event.check_trace is not None:
                 event.check_trace(self.run.trace)
         handler = self.handlers.get(type(command))
@@ -363,7 +363,7 @@ class ReadOnlyDebugger(Generic[R]):
         pattern = self._current_pattern
         if pattern is not None and pattern.subjects:  # the step may have similar events about other nodes
             nodes = tuple(dict.fromkeys(turn.node for turn in trace.turns_at(self.step)))
-            return why_newest(trace, msgspec.structs.replace(pattern, of=nodes), self.run.nodes, self.step)
+            return why_newest(trace, msgspec.structs.replace(pattern, at_nodes=nodes), self.run.nodes, self.step)
         return why_step(trace, self.step)
 
     def _why_violated(self) -> list[Claim]:

@@ -89,7 +89,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     if node is not None:
         if line.next:
             raise invalid_word(line.take(""), "an event", event_names(protocols))
-        return Pattern(text=node.text, what=BECOMES, of=(node.key,))
+        return Pattern(text=node.text, event=BECOMES, at_nodes=(node.key,))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
     kinds = {name.lower(): kind.name for kind in protocols.message_kinds.values() for name in (kind.name, kind.alias)}
     if first.key not in (MESSAGE, *kinds):
@@ -101,7 +101,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     conditions = tuple(_conditions(line, protocols.message_fields)) if line.skip("with") else ()
     return Pattern(
         text=_pattern_text(line, start),
-        what=MESSAGE,
+        event=MESSAGE,
         kinds=(kinds[first.key],) if first.key in kinds else (),
         sender=sender,
         receiver=receiver,
@@ -124,7 +124,7 @@ def pattern_names(protocols: ProtocolSet) -> tuple[str, ...]:
 def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pattern | None:
     """Parse an event, or return None if the next word names none. `nodes` holds the node that preceded it, if any."""
     for event in event_types(protocols).values():
-        pattern = Pattern(text="", what=event.name, of=nodes)
+        pattern = Pattern(text="", event=event.name, at_nodes=nodes)
         shorthands = dict(event.shorthands)
         if line.next in shorthands:
             value = shorthands[line.take("").key]
@@ -135,7 +135,7 @@ def _read_event(line: WordReader, protocols: ProtocolSet, nodes: Targets) -> Pat
         else:
             value = _read_event_value(line, event)
         named = read_targets(line) if line.skip("of") else ()
-        return replace(pattern, value=value, of=nodes or named)
+        return replace(pattern, value=value, at_nodes=nodes or named)
     return None
 
 

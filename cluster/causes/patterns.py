@@ -58,31 +58,31 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         text: The pattern as the user typed it.
-        what: The event to match: a message (`MESSAGE`), a change of role or leader (`BECOMES`), or the name of
+        event: The event to match: a message (`MESSAGE`), a change of role or leader (`BECOMES`), or the name of
             another event, such as "commit".
         kinds: The message kinds to match, such as "RequestVote"; empty for any.
         lost: Whether to match lost messages instead of received ones.
         conditions: The comparisons that a message must satisfy, such as `term > 1`.
         value: The event's argument, such as a role, an index or a key; "" for any.
-        of: The nodes at which the event occurs; empty for any.
+        at_nodes: The nodes at which the event occurs; empty for any.
         subjects: The nodes that the event is about, such as the suspected ones; empty for any.
     """
 
     text: str
-    what: str
+    event: str
     kinds: tuple[str, ...] = ()
     sender: Targets = ()
     receiver: Targets = ()
     lost: bool = False
     conditions: tuple[Condition, ...] = ()
     value: str = ""
-    of: Targets = ()
+    at_nodes: Targets = ()
     subjects: Targets = ()
 
     @property
     def nodes(self) -> Targets:
         """All nodes and roles that the pattern names."""
-        return (*self.subjects, *self.of, *self.sender, *self.receiver)
+        return (*self.subjects, *self.at_nodes, *self.sender, *self.receiver)
 
 
 class Hit(msgspec.Struct, frozen=True):
@@ -102,7 +102,7 @@ class Hit(msgspec.Struct, frozen=True):
 
 
 def _has_input_kind(turn: Turn, pattern: Pattern) -> bool:
-    return turn.input_kind == pattern.what
+    return turn.input_kind == pattern.event
 
 
 # The events that every run has. Those without a match function are not node inputs: see `_matches_external_event`.
@@ -126,16 +126,16 @@ def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
 
 def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
     """Yield the matches after step `after`, oldest first."""
-    if pattern.what == MESSAGE:
+    if pattern.event == MESSAGE:
         yield from _hits_of_lost(trace, pattern, after) if pattern.lost else _hits_of_received(trace, pattern, after)
-    elif pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
+    elif pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
             _hit_of_external_event(record)
             for record in trace.events
             if record.step > after and _matches_external_event(trace, record, pattern)
         )
     else:
-        is_input = pattern.what != BECOMES and event_types(trace.protocols)[pattern.what].is_input
+        is_input = pattern.event != BECOMES and event_types(trace.protocols)[pattern.event].is_input
         for turn in trace.turns_after(after):
             if _matches_turn(trace, turn, pattern):
                 yield _hit_of_turn(trace, turn, pattern, before=is_input)
@@ -145,13 +145,15 @@ def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
     """Return the turn behind a hit, or None for a fault or a process change. A step can contain several turns."""
     if hit.message:
         return trace.handler_of(hit.message)
-    if pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
+    if pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
     return next(turn for turn in reversed(trace.turns_at(hit.step)) if _matches_turn(trace, turn, pattern))
 
 
 def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
-    return _is_among_targets(trace, turn.node, pattern.of, turn.step) and matches_event(trace.protocols, turn, pattern)
+    return _is_among_targets(trace, turn.node, pattern.at_nodes, turn.step) and matches_event(
+        trace.protocols, turn, pattern
+    )
 
 
 # ---- messages --------------------------------------------------------------------------------------------------------
@@ -204,9 +206,9 @@ def _is_among_targets(trace: RunTrace, node: NodeId, targets: Targets, step: int
 
 def matches_event(protocols: ProtocolSet, turn: Turn, pattern: Pattern) -> bool:
     """Check whether a turn contains the pattern's event, regardless of the node."""
-    if pattern.what == BECOMES:
+    if pattern.event == BECOMES:
         return turn.change("role") is not None or turn.change("leader") is not None
-    matches = event_types(protocols)[pattern.what].matches
+    matches = event_types(protocols)[pattern.event].matches
     return matches is not None and matches(turn, pattern)
 
 
@@ -221,9 +223,9 @@ def _hit_of_turn(trace: RunTrace, turn: Turn, pattern: Pattern, *, before: bool)
 def _matches_external_event(trace: RunTrace, external_event: ExternalEvent, pattern: Pattern) -> bool:
     event = external_event.event
     if isinstance(event, ProcessChanged):
-        is_target = _is_among_targets(trace, event.node, pattern.of, external_event.step - 1)
-        return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.what) and is_target
-    if pattern.what != "fault" or not isinstance(event, FaultBegan):
+        is_target = _is_among_targets(trace, event.node, pattern.at_nodes, external_event.step - 1)
+        return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.event) and is_target
+    if pattern.event != "fault" or not isinstance(event, FaultBegan):
         return False
     return event.kind in _PARTITION_KINDS if pattern.value == PARTITION else pattern.value in ("", str(event.id))
 

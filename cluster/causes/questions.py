@@ -26,11 +26,11 @@ def why_newest(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step:
     for explainer in trace.protocols.explainers:
         if (own_answer := explainer.explain_pattern(trace, pattern, nodes, step)) is not None:
             return list(dict.fromkeys(own_answer))
-    concerned = resolve_targets(trace, pattern.of, nodes, step) if pattern.of else list(nodes)
+    concerned = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else list(nodes)
     answer = _why_newest_hit(trace, pattern, step)
     gaps = gap_claims(trace, concerned, answer[0].step, step) if answer else []  # a gap may hide a newer match
-    if pattern.what == BECOMES:
-        answer += _current_condition(trace, pattern.of[0], nodes, step)
+    if pattern.event == BECOMES:
+        answer += _current_condition(trace, pattern.at_nodes[0], nodes, step)
     return list(dict.fromkeys([*answer, *gaps]))
 
 

@@ -25,15 +25,15 @@ class InjectedBug(msgspec.Struct, frozen=True):
 
 
 # Commands that leave the leader and one follower on their own side of a partition: a minority of five voters.
-_CUT_OFF_LEADER = ("partition leader,followers.1 | rest for 3s",)
+_ISOLATE_LEADER = ("partition leader,followers.1 | rest for 3s",)
 INJECTED_BUGS = {
     "ack_before_fsync": InjectedBug("acknowledges writes before fsync", ("disk all hang", "crash all", "heal")),
     "append_without_prev_check": InjectedBug(
         "appends entries without checking the previous index and term",
         ("reorder all 50%", "every 1s partition leader | rest for 500ms"),
     ),
-    "apply_before_commit": InjectedBug("applies and acknowledges entries before they are committed", _CUT_OFF_LEADER),
-    "check_quorum": InjectedBug("disables check-quorum: a leader without a quorum does not step down", _CUT_OFF_LEADER),
+    "apply_before_commit": InjectedBug("applies and acknowledges entries before they are committed", _ISOLATE_LEADER),
+    "check_quorum": InjectedBug("disables check-quorum: a leader without a quorum does not step down", _ISOLATE_LEADER),
     "commit_old_terms_by_counting": InjectedBug(
         "commits entries of earlier terms by counting replicas (Figure 8 of the Raft paper)"
     ),

@@ -247,7 +247,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             raise UsageError(CANNOT_GO_BACK_TEXT)
         answer = self._answer_with("cluster frozen")
         for _ in range(request.steps):
-            answer = await self._run_to_pattern(Pattern(text="message", what="message"))
+            answer = await self._run_to_pattern(Pattern(text="message", event="message"))
         return answer
 
     async def _continue_for(self, request: debug_commands.Continue) -> Answer:

@@ -200,9 +200,9 @@ class Host:
         if self.replica is not None and not self.paused:
             self.take(Order(verb, argument))
 
-    def _report_process(self, state: str, why: str) -> None:
+    def _report_process(self, state: str, reason: str) -> None:
         world = self._world
-        world.checker.emit(world.record_event(ProcessChanged(world.now, self.node, state, 0, self.epoch, why)))
+        world.checker.emit(world.record_event(ProcessChanged(world.now, self.node, state, 0, self.epoch, reason)))
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 

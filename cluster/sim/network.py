@@ -120,15 +120,15 @@ class Link:
             if world.turn_recorder is not None:
                 world.turn_recorder.message_sent(self, message, world.order)
 
-    def _lose_before_sending(self, message: Any, why: str) -> None:
-        """Drop a message at the sender. `why` is a value of `LostMessage.why`."""
+    def _lose_before_sending(self, message: Any, reason: str) -> None:
+        """Drop a message at the sender. `reason` is a value of `LostMessage.why`."""
         world = self._world
         world.checker.dropped += 1
         world.order += 1
         if world.turn_recorder is not None:
             world.turn_recorder.message_sent(self, message, world.order)
             world.turn_recorder.message_lost(
-                world.order, "sender", why, self.fault.lease if self.fault is not None else 0
+                world.order, "sender", reason, self.fault.lease if self.fault is not None else 0
             )
 
     def _throttle_wait_us(self, fault: LinkFault, size_bytes: int) -> Micros | None:

@@ -69,8 +69,8 @@ def execute_immediate(
     return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()))
 
 
-def _end_leases(world: World, leases: tuple[Lease, ...], why: str) -> CommandResult:
+def _end_leases(world: World, leases: tuple[Lease, ...], reason: str) -> CommandResult:
     """End the faults in `leases`. A lease is the record of one active fault."""
     for lease in leases:
-        world.end_lease(lease.id, why)
+        world.end_lease(lease.id, reason)
     return CommandResult(CommandOutcome.DONE, describe_ended(leases))

@@ -278,9 +278,9 @@ class ScriptRun:
         awaited = 0 if self._is_repeated(execution) else 1
         self._open_operations += awaited
 
-        def failed(why: str) -> None:
+        def failed(reason: str) -> None:
             self._open_operations -= awaited
-            self._record(execution, CommandResult(CommandOutcome.FAILED, why))
+            self._record(execution, CommandResult(CommandOutcome.FAILED, reason))
 
         def succeeded(reply: Reply, node: NodeId) -> None:
             self._open_operations -= awaited

@@ -302,11 +302,11 @@ class World:
         self._release(model.Pause, nodes, "healed")
         return nodes
 
-    def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
+    def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], reason: str) -> None:
         """Remove `nodes` from all faults of one kind, and end the faults that have no targets left."""
         ended, narrowed = self.leases.release(kind, nodes)
         for lease in ended:
-            self.checker.emit(self.record_event(FaultEnded(self.now, lease.id, why, lease.residue)))
+            self.checker.emit(self.record_event(FaultEnded(self.now, lease.id, reason, lease.residue)))
         for lease in narrowed:
             self.checker.check_event(self.record_event(_fault_began_event(lease, self.now)))
         for lease in (*ended, *narrowed):
@@ -385,9 +385,9 @@ class World:
         if any(lease.id == number for lease in self.leases.active()):
             self.end_lease(number, "expired")
 
-    def end_lease(self, number: int, why: str) -> None:
+    def end_lease(self, number: int, reason: str) -> None:
         lease = self.leases.end(number)
-        self.checker.emit(self.record_event(FaultEnded(self.now, number, why, lease.residue)))
+        self.checker.emit(self.record_event(FaultEnded(self.now, number, reason, lease.residue)))
         self._apply_leases(lease)
 
     def _apply_leases(self, changed: Lease) -> None:

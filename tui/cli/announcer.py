@@ -18,7 +18,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
 from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
-from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
+from tui.modes.lab.panes.narrator import describe_cluster_state, sentence_and_hint, sentence_for_listener
 from tui.modes.lab.panes.plain_text import plain, with_full_stop
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 
@@ -71,11 +71,11 @@ class Announcer:
 
     def __init__(self, *, advises: bool = False) -> None:
         self._advises = advises
-        self._announced: Hashable = None  # the situation that was announced last
-        self._pending: Hashable = None  # the situation that has not settled yet
+        self._announced: Hashable = None  # the cluster state that was announced last
+        self._pending: Hashable = None  # the cluster state that has not settled yet
         self._last_just_now = ""  # the leader gap or overlap that was announced last
         self._pending_since_us = 0
-        self._changed_us = 0  # when the situation first differed from the announced one
+        self._changed_us = 0  # when the cluster state first differed from the announced one
         self._last_fault_id = 0  # of the latest announced fault
         self._last_fault_end_us = 0  # time of the latest announced fault end
         self._new_fault_ids: list[int] = []  # ids of the faults announced since the last sentence
@@ -90,7 +90,7 @@ class Announcer:
 
     def mark_announced(self, view: ClusterView) -> None:
         """Record that the user has requested the current status, so that it is not announced again."""
-        self._announced = situation(view)
+        self._announced = describe_cluster_state(view)
         self._pending = None
 
     def _fault_announcements(self, view: ClusterView) -> list[str]:
@@ -111,7 +111,7 @@ class Announcer:
 
     def _settled_sentence(self, view: ClusterView, at_us: Micros) -> list[str]:
         """Return the status sentence if the state has changed and settled."""
-        current = situation(view)
+        current = describe_cluster_state(view)
         if current == self._announced:
             self._pending = None
             return []

@@ -167,8 +167,8 @@ class RaftGroup(Group):
     def resolve(self, role: str) -> tuple[str, ...]:
         return tuple(self._process_of_node[node] for node in resolve((role,), build_roster(self._event_hub.view)))
 
-    def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, why: str) -> None:
-        self._event_hub.emit(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], why))
+    def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, reason: str) -> None:
+        self._event_hub.emit(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], reason))
 
     # ---- faults -------------------------------------------------------------------------------------------------
 

@@ -45,7 +45,7 @@ def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
         if not line.skip(SUSPECTED):
             raise invalid_word(line.take("'suspected'"), "'suspected'", (SUSPECTED,))
         pattern = replace(pattern, value=NEGATED)
-    subjects = pattern.of
+    subjects = pattern.at_nodes
     if not subjects and (line.skip("of") or line.next not in ("", "by")):
         word = line.take("a node such as n3")
         subjects = tuple(word.key.split(","))
@@ -54,12 +54,13 @@ def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:
     observers = read_targets(line) if line.skip("by") else ()
     if len(subjects) == 1 and observers == subjects:
         raise UsageError(f"{subjects[0]} does not monitor itself: name another node after 'by'")
-    return replace(pattern, subjects=subjects, of=observers)
+    return replace(pattern, subjects=subjects, at_nodes=observers)
 
 
 def _changes_verdict(turn: Turn, pattern: Pattern) -> bool:
     return any(
-        verdict.convicted == (pattern.what == SUSPECTED) and verdict.subject in (pattern.subjects or (verdict.subject,))
+        verdict.convicted == (pattern.event == SUSPECTED)
+        and verdict.subject in (pattern.subjects or (verdict.subject,))
         for verdict in reports_of(turn, VerdictChanged)
     )
 
@@ -102,15 +103,15 @@ class DetectorExplainer(Explainer):
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
         negated = pattern.value == NEGATED
-        if pattern.what not in (SUSPECTED, CLEARED) or not pattern.subjects:
+        if pattern.event not in (SUSPECTED, CLEARED) or not pattern.subjects:
             return None
-        if pattern.what == CLEARED and not negated:
+        if pattern.event == CLEARED and not negated:
             return _why_newest_recovery(trace, pattern, step)
         answer: list[Claim] = []
         for subject in pattern.subjects:
-            if not pattern.of:
+            if not pattern.at_nodes:
                 answer += why_suspected(trace, subject, nodes, step, negated=negated)
-            for observer in resolve_targets(trace, pattern.of, nodes, step):
+            for observer in resolve_targets(trace, pattern.at_nodes, nodes, step):
                 answer += () if observer == subject else why_verdict(trace, observer, subject, step, negated=negated)
         return answer
 

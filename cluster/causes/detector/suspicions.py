@@ -89,7 +89,7 @@ def why_suspected(
         observer = min(
             summary.observers, key=lambda node: suspicions[node].started.step if node in suspicions else step
         )
-    elif summary.earlier and not negated and not _is_in_trouble(trace, subject, step):
+    elif summary.earlier and not negated and not _is_faulty(trace, subject, step):
         observer = _first_of_newest_outage([suspicions[node] for node in summary.earlier])
         return [summary, *_why_past_suspicion(trace, suspicions[observer], subject, step)]
     else:
@@ -98,7 +98,7 @@ def why_suspected(
     return [summary, *(why_verdict(trace, observer, subject, step, negated=negated) if observer else ())]
 
 
-def _is_in_trouble(trace: RunTrace, subject: NodeId, step: int) -> bool:
+def _is_faulty(trace: RunTrace, subject: NodeId, step: int) -> bool:
     """Check whether the subject is stopped or isolated, so that the question is why it is not suspected yet."""
     is_cut_off = any(fault.kind in ("cut", "isolate") for _, fault in faults_on(trace, (subject,), step, step))
     return is_cut_off or process_state(trace, subject, step) != "up"
@@ -134,7 +134,7 @@ def why_verdict(trace: RunTrace, observer: NodeId, subject: NodeId, step: int, *
     if suspicion is not None and reading.is_suspected and suspicion.ended is None:
         hidden = gap_claims(trace, (observer,), suspicion.started.step, step)
         return [*_faults_first(why_conviction(trace, suspicion.started, subject)), *hidden]
-    if suspicion is not None and not reading.is_suspected and not _is_in_trouble(trace, subject, step):
+    if suspicion is not None and not reading.is_suspected and not _is_faulty(trace, subject, step):
         return [*_why_past_suspicion(trace, suspicion, subject, step), reading]
     return why_reading(trace, observer, subject, step)
 

@@ -27,8 +27,8 @@ def _read_rumour(line: WordReader, pattern: Pattern) -> Pattern:
     words = []
     while line.next not in ("", "at", "of"):
         words.append(line.take("").text)
-    nodes = read_targets(line) if line.skip("at", "of") else pattern.of
-    return replace(pattern, value=" ".join(words), of=nodes)
+    nodes = read_targets(line) if line.skip("at", "of") else pattern.at_nodes
+    return replace(pattern, value=" ".join(words), at_nodes=nodes)
 
 
 class GossipExplainer(Explainer):
@@ -58,9 +58,9 @@ class GossipExplainer(Explainer):
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
-        if pattern.what != "rumor":
+        if pattern.event != "rumor":
             return None
-        return why_rumour(trace, pattern.value, resolve_targets(trace, pattern.of, nodes, step), nodes, step)
+        return why_rumour(trace, pattern.value, resolve_targets(trace, pattern.at_nodes, nodes, step), nodes, step)
 
     def explain_violation(
         self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]

@@ -20,7 +20,7 @@ _EXTERNAL_EVENTS = ("start", "crash", "pause", "fault")
 
 def can_break_on(pattern: Pattern) -> bool:
     """Check whether a node can detect the pattern by itself, so that it can serve as a breakpoint."""
-    return pattern.what not in _EXTERNAL_EVENTS and not pattern.lost
+    return pattern.event not in _EXTERNAL_EVENTS and not pattern.lost
 
 
 def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
@@ -35,7 +35,7 @@ def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
 
 def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:
     """Check whether `node` must stop before it handles a message. Gossip matches only if the pattern names it."""
-    if pattern.what != MESSAGE:
+    if pattern.event != MESSAGE:
         return False
     message = input.message
     is_heartbeat = isinstance(message, AppendEntries) and not message.entries
@@ -57,8 +57,8 @@ def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, l
 def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
     """Check whether a node must stop after the input that it has just handled."""
     return (
-        pattern.what != MESSAGE
-        and _is_among_targets(turn.node, pattern.of, leader)
+        pattern.event != MESSAGE
+        and _is_among_targets(turn.node, pattern.at_nodes, leader)
         and matches_event(PROTOCOLS, turn, pattern)
     )
 

@@ -52,13 +52,13 @@ from cluster.telemetry.turns import RECORD, START, Turn
 def why_committed(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
     """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if it never had one."""
     commit_turn = _first_commit(trace, node, index, step)
-    answer = [] if commit_turn is None else list(_why_commit_rose(trace, commit_turn, index))
+    answer = [] if commit_turn is None else list(_explain_commit_advance(trace, commit_turn, index))
     gap = trace.gap_at(node, step)
     if commit_turn is None and gap is not None:
         answer.append(gap_claim(gap, step))
     for entry in reversed(entries_held_at(trace, node, index, step)):
-        if entry.gone is not None:
-            answer += _why_removed(trace, index, entry, entry.gone)
+        if entry.removal is not None:
+            answer += _why_removed(trace, index, entry, entry.removal)
         elif commit_turn is None and gap is None:
             answer += _why_not_committed(trace, index, entry, step)
     return list(dict.fromkeys(answer))
@@ -88,7 +88,7 @@ def _is_leader_decision(turn: Turn) -> bool:
     return not from_leader and turn.input_kind not in (START, RECORD)
 
 
-def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator[Claim]:
+def _explain_commit_advance(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator[Claim]:
     """Explain how a node's commit index reached `index`, back to the leader that committed the entry."""
     term = log_after(trace, commit_turn).term_at(index) or 0
     if _is_leader_decision(commit_turn):
@@ -228,7 +228,8 @@ def _is_new(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
     previous = next(
-        (held for held in entries_held_at(trace, entry.got.node, index, entry.got.step) if held.gone is entry.got), None
+        (held for held in entries_held_at(trace, entry.got.node, index, entry.got.step) if held.removal is entry.got),
+        None,
     )
     return previous is None or bool(previous.term and entry.term)
 

@@ -12,7 +12,7 @@ from cluster.causes.explainer import Causes
 from cluster.causes.observations import describe_handled, gap_claim
 from cluster.causes.raft.claims import TimerExpiredBefore, TimerReset, VoteReceived
 from cluster.causes.raft.observations import effects_of, is_election_timeout
-from cluster.causes.raft.silence import silent_peers, why_nobody_voted, why_nothing_received
+from cluster.causes.raft.silence import explain_missing_votes, silent_peers, why_nothing_received
 from cluster.causes.trace import Gap, RunTrace
 from cluster.causes.why import causes_back
 from cluster.core.effects import Order
@@ -119,7 +119,7 @@ def _why_timer_expired(trace: RunTrace, expired: Turn) -> Iterator[Claim]:
         reset = trace.change_before(reset, "election_due_us")
     if count:
         yield TimerExpiredBefore(first.step, node, count, expired.step)
-        yield from why_nobody_voted(trace, node, first.step, expired.step)
+        yield from explain_missing_votes(trace, node, first.step, expired.step)
     if reset is None:
         return
     if isinstance(reset, Gap):

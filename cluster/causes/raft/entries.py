@@ -26,13 +26,13 @@ class HeldEntry(msgspec.Struct, frozen=True):
 
     Attributes:
         got: The turn in which the node obtained the entry.
-        gone: The turn in which the node lost the entry, or None if the entry is still in the log.
+        removal: The turn in which the node lost the entry, or None if the entry is still in the log.
         source: Where the entry came from, or None if a gap in the trace hides that.
     """
 
     term: int
     got: Turn
-    gone: Turn | None
+    removal: Turn | None
     source: EntrySource | None = None
 
 
@@ -53,7 +53,7 @@ def entries_held_at(trace: RunTrace, node: NodeId, index: int, until: int) -> li
         assert state.turn is not None, "every replayed state has a turn"
         term = state.term_at(index)
         if current is not None and term != current.term:
-            found.append(msgspec.structs.replace(current, gone=state.turn))
+            found.append(msgspec.structs.replace(current, removal=state.turn))
             current = None
         if current is None and term is not None:
             current = HeldEntry(term, state.turn, None, state.source)

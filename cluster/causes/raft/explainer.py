@@ -58,13 +58,13 @@ class RaftExplainer(Explainer):
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
-        if pattern.what == "commit" and pattern.value:
+        if pattern.event == "commit" and pattern.value:
             # Default to the leader, which decides what is committed.
-            targets = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
+            targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
             answer = [claim for node in targets for claim in why_committed(trace, node, int(pattern.value), step)]
-            return answer if answer or pattern.of else None
-        if pattern.what == "rejected":
-            voters = resolve_targets(trace, pattern.of, nodes, step) if pattern.of else nodes
+            return answer if answer or pattern.at_nodes else None
+        if pattern.event == "rejected":
+            voters = resolve_targets(trace, pattern.at_nodes, nodes, step) if pattern.at_nodes else nodes
             answer = why_vote_rejected(trace, tuple(voters), step) if voters else []
             return answer and [*answer, *gap_claims(trace, voters, answer[0].step, step)]
         return None
@@ -72,8 +72,8 @@ class RaftExplainer(Explainer):
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        targets = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
-        if pattern.what != "commit" or not pattern.value or not targets:
+        targets = resolve_targets(trace, pattern.at_nodes or ("leader",), nodes, step)
+        if pattern.event != "commit" or not pattern.value or not targets:
             return None
 
         def find_append() -> tuple[int, str] | None:

@@ -37,11 +37,11 @@ def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
 
 
 def _receives_operation(turn: Turn, pattern: Pattern) -> bool:
-    return turn.input_kind == REQUEST and _has_request(turn, _OPERATIONS[pattern.what], pattern.value)
+    return turn.input_kind == REQUEST and _has_request(turn, _OPERATIONS[pattern.event], pattern.value)
 
 
 def _changes_field(turn: Turn, pattern: Pattern) -> bool:
-    changed = turn.change(pattern.what)
+    changed = turn.change(pattern.event)
     return changed is not None and pattern.value in ("", str(changed.after))
 
 
@@ -53,7 +53,7 @@ def _commits(turn: Turn, pattern: Pattern) -> bool:
 
 
 def _decides_vote(turn: Turn, pattern: Pattern) -> bool:
-    granted = pattern.what == "vote"
+    granted = pattern.event == "vote"
     return any(
         isinstance(report, VoteDecided) and report.granted is granted and not report.pre for report in turn.reports
     )

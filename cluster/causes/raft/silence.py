@@ -93,7 +93,7 @@ def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> It
     yield from active_faults(trace, silent, first, until.step, faults, late=late)
 
 
-def why_nobody_voted(trace: RunTrace, node: NodeId, since: int, until: int) -> Iterator[Claim]:
+def explain_missing_votes(trace: RunTrace, node: NodeId, since: int, until: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
     lost = (trace.message(record.number) for record in trace.losses if since <= record.step <= until)
     deliveries = [

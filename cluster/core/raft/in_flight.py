@@ -106,9 +106,9 @@ class LeadershipTransfer(msgspec.Struct):
 
     Attributes:
         until_us: The time at which the leader aborts the transfer.
-        told: Whether `TimeoutNow` has been sent to the target.
+        timeout_now_sent: Whether `TimeoutNow` has been sent to the target.
     """
 
     target: NodeId
     until_us: Micros
-    told: bool = False
+    timeout_now_sent: bool = False

@@ -238,14 +238,14 @@ def confirm_reads(s: RaftState, now: Micros) -> None:
 def advance_transfer(s: RaftState) -> None:
     """Send `TimeoutNow` to the leadership transfer target once its log is up to date (thesis §3.10)."""
     transfer = s.transfer
-    if transfer is None or transfer.told:
+    if transfer is None or transfer.timeout_now_sent:
         return
     progress = s.progress.get(transfer.target)
     if progress is None:
         s.transfer = None  # the target was removed from the cluster
     if progress is None or progress.match_index < s.log.last_index:
         return
-    transfer.told = s.timeout_now_sent = True
+    transfer.timeout_now_sent = s.timeout_now_sent = True
     s.send(transfer.target, TimeoutNow(s.term))
 
 

@@ -37,7 +37,7 @@ class PendingRead(msgspec.Struct):
     token: int
     read: Read
     need: RequiredResponses
-    asked: list[NodeId]  # the replicas that were queried first
+    contacted: list[NodeId]  # the replicas that were queried first
     rest: list[NodeId]  # the replicas held in reserve for a speculative retry
     digests: dict[NodeId, int] = {}  # from every replica that has responded, in order
     rows: dict[NodeId, Row] = {}  # from the replicas that sent their cells

@@ -27,12 +27,12 @@ ROWS_MAX = 2_000
 
 
 class RangeComparison(msgspec.Struct):
-    """A repair session for one range. `heard` holds the responses received so far."""
+    """A repair session for one range. `responded` holds the responses received so far."""
 
     range: int
     peers: tuple[NodeId, ...]
     hashes: tuple[int, ...]
-    heard: dict[NodeId, DifferingRows] = {}
+    responded: dict[NodeId, DifferingRows] = {}
 
 
 class Repairs:
@@ -99,8 +99,8 @@ class Repairs:
         """Record a peer's differing rows, and repair the range once all peers have responded."""
         session = self._sessions.get(response.id)
         if session is not None and sender in session.peers:
-            session.heard[sender] = response
-            if len(session.heard) == len(session.peers):
+            session.responded[sender] = response
+            if len(session.responded) == len(session.peers):
                 self._repair_differences(response.id)
 
     def _repair_differences(self, id: int) -> None:
@@ -109,20 +109,20 @@ class Repairs:
         if session is None:
             return
         state = self._state
-        leaves = tuple(sorted({leaf for response in session.heard.values() for leaf in response.leaves}))
+        leaves = tuple(sorted({leaf for response in session.responded.values() for leaf in response.leaves}))
         local = state.rows.rows_in_leaves(session.range, leaves) if session.range < len(state.placement.ranges) else {}
         sent = 0
-        for key in sorted({*local, *(key for response in session.heard.values() for key in response.rows)}):
+        for key in sorted({*local, *(key for response in session.responded.values() for key in response.rows)}):
             rows_by_node = {
                 state.node: local.get(key, {}),
-                **{node: _row_held_by_peer(response, key, local) for node, response in session.heard.items()},
+                **{node: _row_held_by_peer(response, key, local) for node, response in session.responded.items()},
             }
             merged_row = self._maybe_restamp(merge_rows(rows_by_node.values()))
             for node, row in rows_by_node.items():
                 if missing := newer_cells(row, merged_row):
                     state.send(node, Mutate(state.next_id(), key, missing, "repair"))
                     sent += 1
-        unresponsive = [peer for peer in session.peers if peer not in session.heard]
+        unresponsive = [peer for peer in session.peers if peer not in session.responded]
         state.trace("repair", range=session.range, leaves=len(leaves), rows=sent, silent=unresponsive)
         self._start_next_comparisons()
 

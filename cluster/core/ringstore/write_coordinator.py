@@ -31,7 +31,7 @@ class PendingWrite(msgspec.Struct):
         token: The number that routes the reply to the client.
         need: The acknowledgements that the consistency level requires.
         silent: The replicas that have not responded yet.
-        heard: The replicas that have acknowledged the write, in order.
+        responded: The replicas that have acknowledged the write, in order.
         answered: Whether the client has been sent a reply.
     """
 
@@ -41,7 +41,7 @@ class PendingWrite(msgspec.Struct):
     stamp: int
     need: RequiredResponses
     silent: list[NodeId]
-    heard: list[NodeId] = []
+    responded: list[NodeId] = []
     answered: bool = False
 
 
@@ -86,11 +86,13 @@ class WriteCoordinator:
             return False
         if sender in pending_write.silent:
             pending_write.silent.remove(sender)
-            pending_write.heard.append(sender)
+            pending_write.responded.append(sender)
         if not pending_write.answered and pending_write.need.is_met_by(
-            map(self._state.placement.dc_of, pending_write.heard)
+            map(self._state.placement.dc_of, pending_write.responded)
         ):
-            self._reply_to_client(pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.heard)))
+            self._reply_to_client(
+                pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.responded))
+            )
         if not pending_write.silent:
             del self._pending_writes[id]
         return True
@@ -113,7 +115,7 @@ class WriteCoordinator:
                     "unknown",
                     "timed out waiting for enough replicas to respond",
                     pending_write.stamp,
-                    nodes=tuple(pending_write.heard),
+                    nodes=tuple(pending_write.responded),
                 ),
             )
         for node in pending_write.silent:

@@ -350,7 +350,7 @@ def check_suspicion_answer(pattern, answer, step, facts):
     """Check that `why S suspected by O` gives the real verdict, the last heartbeat, and an unbroken relay path."""
     truth = facts.truth
     (subject,) = pattern.subjects
-    (observer,) = pattern.of
+    (observer,) = pattern.at_nodes
     if facts.has_gap() or truth.process(observer, step) == "down":
         return
     newest_reading = [claim for claim in answer if isinstance(claim, detector_claims.PhiReading)][-1]

@@ -233,9 +233,9 @@ def form_of(asked):
             if asked.step is None
             else "step"
         )
-    if asked.pattern.what == "commit" and asked.pattern.value:
+    if asked.pattern.event == "commit" and asked.pattern.value:
         return "commit index"
-    return "lost" if asked.pattern.lost else asked.pattern.what
+    return "lost" if asked.pattern.lost else asked.pattern.event
 
 
 # ---- checking --------------------------------------------------------------------------------------------------------
@@ -302,11 +302,11 @@ def check_verdict(asked, answer, step, facts):
         )
     if (
         form_of(asked) != "commit index"
-        or len(asked.pattern.of) != 1
-        or asked.pattern.of[0] not in facts.truth.setup.members
+        or len(asked.pattern.at_nodes) != 1
+        or asked.pattern.at_nodes[0] not in facts.truth.setup.members
     ):
         return
-    turns = facts.truth.turns_until(asked.pattern.of[0], step)
+    turns = facts.truth.turns_until(asked.pattern.at_nodes[0], step)
     index = int(asked.pattern.value)
     if any(turn.after.commit >= index for turn in turns):
         expected = raft_claims.EntryCommitted | raft_claims.CommitLearned
@@ -381,7 +381,7 @@ def _check_answer(reader, step, line, facts, tally, examples):
     check_verdict(asked, answer, step, facts)
     if (
         form_of(asked) == "suspected"
-        and len(asked.pattern.subjects) == len(asked.pattern.of) == 1
+        and len(asked.pattern.subjects) == len(asked.pattern.at_nodes) == 1
         and "leader" not in line
     ):
         check_suspicion_answer(asked.pattern, answer, step, facts)

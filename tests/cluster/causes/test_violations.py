@@ -25,7 +25,7 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
     trace = traced_run(PARTITIONED)[0]
     writes = [
         write
-        for hit in find_hits(trace, Pattern(text="request", what="request"), 0)
+        for hit in find_hits(trace, Pattern(text="request", event="request"), 0)
         for turn in trace.turns_at(hit.step)
         for request in requests_of(turn)
         if isinstance(

@@ -290,7 +290,7 @@ def test_entry_has_the_term_of_the_real_log(seed):
         log = host.replica.raft.log
         for index in range(log.first_index, log.last_index + 1, 3):
             present = entries_held_at(trace, node, index, course.world.steps)[-1]
-            assert (present.term, present.gone) == (log.term_at(index), None)
+            assert (present.term, present.removal) == (log.term_at(index), None)
 
 
 # ---- other questions -------------------------------------------------------------------------------------------------

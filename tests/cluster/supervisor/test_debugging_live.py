@@ -173,16 +173,16 @@ async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: 
 
 async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
-    went = await run.ask("to AppendEntries", 0)
+    went = await run.run_command("to AppendEntries", 0)
     held = [row.messages[0] for row in run.view.branch.rows if row.kind == HELD]
     assert went is not None
     assert held, "several may have been caught at once"
     assert tuple(held) == debugger.held
     assert (went.message, run.view.branch.rows[-1].messages) == (held[0], (held[-1],))
     assert run.view.answer == (), "the diagram already shows it"
-    await run.ask("why leader", debugger.run.steps_available)
+    await run.run_command("why leader", debugger.run.steps_available)
     assert run.view.reasons
-    going = asyncio.create_task(run.ask("go", 0))
+    going = asyncio.create_task(run.run_command("go", 0))
     await poll_until(lambda: debugger.view.frozen is False)
     assert run.cancel_command(), "Esc and Space freeze the cluster again"
     went = await going

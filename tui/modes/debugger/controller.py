@@ -62,14 +62,14 @@ class CommandDestination(Protocol):
 
 
 class DebuggedRun(Protocol):
-    """The run that the controller drives. `play` advances it, and `ask` executes a command (see `run.DebugRun`)."""
+    """The run that the controller drives. `play` advances it (see `run.DebugRun`)."""
 
     view: DebugView
     changed: Callable[[DebugView], None]  # called after every change of `view`
     initial_step: int  # initially selected step
 
     async def play(self) -> None: ...
-    async def ask(self, line: str, step: int) -> CommandDestination | None: ...
+    async def run_command(self, line: str, step: int) -> CommandDestination | None: ...
     def cancel_command(self) -> bool: ...
     def clear_output(self) -> None: ...
 
@@ -91,7 +91,7 @@ class DebuggerController(Controller):
             label=lambda: ":",
             complete=lambda text: commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live),
             preview=lambda text: commands.usage_hints(text, is_live=self._view.is_live),
-            run_command=lambda line: self.ask(line, read=True),
+            run_command=lambda line: self.run_command(line, read=True),
         )
         self.prompts = {"debug:": self._line.handle_key, "find:": self._search.answer}
         self._handlers: dict[str, Callable[[], None]] = {
@@ -102,7 +102,7 @@ class DebuggerController(Controller):
             "open-row": self._open,
             "to-cause": self._to_cause,
             "to-effect": self._to_effect,
-            "why-this": self._ask_why,
+            "why-this": self._explain_selection,
             "next-hit": partial(self._search.jump_to_match, 1),
             "last-hit": partial(self._search.jump_to_match, -1),  # previous match
             "search-run": self._search.open,
@@ -125,9 +125,9 @@ class DebuggerController(Controller):
         if self._view.is_live:
             self._handlers["time-end"]()
         elif self._run.initial_step:
-            self.go(self._run.initial_step)
+            self.go_to(self._run.initial_step)
             if self._view.branch.violation:
-                self.ask("why violation")
+                self.run_command("why violation")
 
     def attach(self, run: DebuggedRun) -> None:
         """Show `run`. The timeline tab attaches its run when it is first opened."""
@@ -176,15 +176,15 @@ class DebuggerController(Controller):
         if pair is None:
             self._dashboard.show_toast("nothing to explain: a failure detector needs at least two nodes", bad=True)
         else:
-            self._timeline_tab().open_and_ask(f"why {pair.peer} suspected by {pair.observer}")
+            self._timeline_tab().open_and_run_command(f"why {pair.peer} suspected by {pair.observer}")
 
-    def ask_at(self, step: int | None, line: str) -> None:
+    def run_command_at(self, step: int | None, line: str) -> None:
         """Select `step` (None: the newest), run the command `line` there and focus its output."""
         if step is None:
             self._handlers["time-end"]()
         else:
-            self.go(step)
-        self.ask(line, read=True)
+            self.go_to(step)
+        self.run_command(line, read=True)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
         """Clear the filter on entering or leaving the timeline, the only screen that reads it as a search pattern."""
@@ -243,7 +243,9 @@ class DebuggerController(Controller):
         self._search.cancel_queued_jumps()
         self._store.dispatch(
             r.StateChanged(
-                replace(self._state, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
+                replace(
+                    self._state, **{"reason": self._kept_reason, "match_number": 0, "step": 0, "notice": "", **fields}
+                )
             )
         )
 
@@ -252,13 +254,15 @@ class DebuggerController(Controller):
         """The index of the WHY entry to select after a move: unchanged while command output is shown, else 0."""
         return self._state.reason if self._view.command else 0
 
-    def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
+    def go_to(self, step: int, message: int = 0, match_number: int = 0, match_count: int = 0) -> None:
         """Select a step that has already run, and in it the message with the ID `message`, unless that is 0.
 
-        For a search result, `hit` is its position among `hits` matches.
+        For a search result, `match_number` is its position among `match_count` matches.
         """
         state = selection.select_step(self._view.branch, self._state, step, message)
-        self._store.dispatch(r.StateChanged(replace(state, reason=self._kept_reason, hit=hit, hits=hits)))
+        self._store.dispatch(
+            r.StateChanged(replace(state, reason=self._kept_reason, match_number=match_number, match_count=match_count))
+        )
 
     def move(self, by: int) -> None:
         """Move the selection in the WHY pane if that is focused and not empty, else in the diagram."""
@@ -297,9 +301,11 @@ class DebuggerController(Controller):
         elif compared_branches(self._view, self._store.ui) is not None:
             self._compare()
         elif (fold := self._enclosing_fold()) is not None:
-            opened = tuple(step for step in self._state.opened if step != fold)
+            opened = tuple(step for step in self._state.expanded_folds if step != fold)
             self._store.dispatch(
-                r.StateChanged(selection.select_step(self._view.branch, replace(self._state, opened=opened), fold, -1))
+                r.StateChanged(
+                    selection.select_step(self._view.branch, replace(self._state, expanded_folds=opened), fold, -1)
+                )
             )
         elif self._store.ui.filter:
             self._store.dispatch(r.FilterChanged(""))
@@ -310,7 +316,9 @@ class DebuggerController(Controller):
     def _enclosing_fold(self) -> int | None:
         """Return the first step of the expanded fold that contains the selected row, or None."""
         row = selection.row(self._view, self._store.ui)
-        folds = (fold for fold in self._view.branch.rows if fold.kind == FOLD and fold.step in self._state.opened)
+        folds = (
+            fold for fold in self._view.branch.rows if fold.kind == FOLD and fold.step in self._state.expanded_folds
+        )
         return next((fold.step for fold in folds if any(inner is row for inner in fold.inside)), None)
 
     def _go_by_message(self, by: int) -> None:
@@ -339,9 +347,9 @@ class DebuggerController(Controller):
             if reasons := related.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM)
-                self.go(reason.step, reason.message)
+                self.go_to(reason.step, reason.message)
         elif row is not None and row.kind == FOLD:
-            self._select(opened=(*self._state.opened, row.step), message=0)
+            self._select(expanded_folds=(*self._state.expanded_folds, row.step), message=0)
         elif not ui.zoom:
             self._focus_pane(MESSAGE)
             self._store.dispatch(r.FlagToggled("zoom"))
@@ -349,7 +357,7 @@ class DebuggerController(Controller):
     def _order_by_side(self) -> None:
         """Toggle grouping the node columns by side of a network partition."""
         if shown_nodes.partitions(self._view.branch):
-            self._store.dispatch(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
+            self._store.dispatch(r.StateChanged(replace(self._state, sort_by_side=not self._state.sort_by_side)))
         else:
             self.show_notice("cannot sort by partition side: this run has no partition")
 
@@ -375,13 +383,13 @@ class DebuggerController(Controller):
             if cause is None:
                 self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
             else:
-                self.go(cause.step, cause.message)
+                self.go_to(cause.step, cause.message)
             return
         older = related.cause(self._view, self._store.ui)
         if older is None:
             self.show_notice("no earlier cause: this event came from a timer, client, fault or startup")
         else:
-            self.go(older.step, older.message)
+            self.go_to(older.step, older.message)
 
     def _to_effect(self) -> None:
         """Select the first direct effect of the selected row, or explain why there is none."""
@@ -398,7 +406,7 @@ class DebuggerController(Controller):
         else:
             self.show_notice("no effect found: this event caused no further messages")
 
-    def _ask_why(self) -> None:
+    def _explain_selection(self) -> None:
         """Handle the "why" key: fill the WHY pane and focus it. The first case that applies determines its content:
 
         - Command output is shown, but the pane is not focused: keep the output.
@@ -410,10 +418,10 @@ class DebuggerController(Controller):
         if self._view.command and self._dashboard.focused_pane() != "reasons":
             pass
         elif row is not None and is_violation_row(row):
-            self.ask("why violation", read=True)
+            self.run_command("why violation", read=True)
             return
         elif branch.violation and selection.step(self._view, self._store.ui) >= branch.steps:
-            self.ask("why violation")
+            self.run_command("why violation")
         else:
             self._run.clear_output()
             if not related.why_entries(self._view, self._store.ui):
@@ -423,7 +431,7 @@ class DebuggerController(Controller):
 
     # ---- commands and branches ----------------------------------------------------------------------------------
 
-    def ask(self, line: str, *, read: bool = False) -> None:
+    def run_command(self, line: str, *, read: bool = False) -> None:
         """Run the debugger command `line` at the selected step, in the background. With `read`, focus its output.
 
         `drop` and `delay` default to the selected message.
@@ -441,14 +449,14 @@ class DebuggerController(Controller):
         previous_branch = self._view.current_name
         answer = self._view.answer
         try:
-            destination = await self._run.ask(line, selection.step(self._view, self._store.ui))
+            destination = await self._run.run_command(line, selection.step(self._view, self._store.ui))
         except FaultlineError as error:
             self.show_notice(str(error))
             return
         if destination is not None and destination.newest:
             self._handlers["time-end"]()
         elif destination is not None:
-            self.go(destination.step, destination.message)
+            self.go_to(destination.step, destination.message)
         if self._view.answer is not answer:
             self._store.dispatch(r.StateChanged(replace(self._state, reason=0)))
             if read and self._view.command:
@@ -463,7 +471,7 @@ class DebuggerController(Controller):
     def _toggle_freeze(self) -> None:
         """Resume the live cluster, or freeze it if it is running."""
         if not self._run.cancel_command():
-            self.ask("continue")
+            self.run_command("continue")
 
     def _drop(self) -> None:
         """Drop the selected message, or explain why that is not possible."""
@@ -472,7 +480,7 @@ class DebuggerController(Controller):
         if row is not None and row.kind == "loss":
             self.show_notice(f"cannot drop message m{number}: it is already lost")
         elif number:
-            self.ask(f"drop m{number}")
+            self.run_command(f"drop m{number}")
         else:
             self.show_notice("no message in this row: select one with ↑ ↓, or expand a collapsed row with enter")
 
@@ -487,15 +495,15 @@ class DebuggerController(Controller):
                 else "no branch to compare with: press d to drop the selected message in a new branch"
             )
             return
-        self._store.dispatch(r.StateChanged(replace(self._state, compares=not self._state.compares)))
-        if self._state.compares:
-            self.ask(f"compare {other.name}")
+        self._store.dispatch(r.StateChanged(replace(self._state, is_comparing=not self._state.is_comparing)))
+        if self._state.is_comparing:
+            self.run_command(f"compare {other.name}")
         else:
             self._run.clear_output()
 
     def _undo(self) -> None:
         """Return to the parent branch or, in a live cluster, end the newest fault."""
         if self._view.branch.parent or self._view.is_live:
-            self.ask("undo")
+            self.run_command("undo")
         else:
             self.show_notice("nothing to undo: this is the original run")

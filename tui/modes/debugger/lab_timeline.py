@@ -180,7 +180,7 @@ class LabTimeline(DebugRun):
         branch = build_branch(run, diagram=self._diagram)
         return {"branches": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
 
-    async def ask(self, line: str, step: int) -> Destination | None:
+    async def run_command(self, line: str, step: int) -> Destination | None:
         """Execute the command `line`: answer a query about the trace at `step`, or submit a lab command or `undo`.
 
         Return the position to select, if any. Raise `UsageError` for an invalid or unsupported command.
@@ -188,7 +188,7 @@ class LabTimeline(DebugRun):
         if isinstance(debug_commands.parse_command(line, PROTOCOLS), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)
             return None
-        return await super().ask(line, step)
+        return await super().run_command(line, step)
 
 
 def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:

@@ -38,7 +38,7 @@ class LiveDebugRun:
     def __init__(self, debugger: LiveDebugger) -> None:
         self._debugger = debugger
         self._busy = asyncio.Lock()
-        self._drawing = Lock()  # `ask` and `play` may redraw at the same time
+        self._drawing = Lock()  # `run_command` and `play` may redraw at the same time
         self._diagram = Diagram(debugger.run.trace)
         self.changed: Callable[[DebugView], None] = lambda view: None
         self.view = DebugView(source=STATUS_FROZEN, branches=(self._build_branch(),), is_live=True)
@@ -82,7 +82,7 @@ class LiveDebugRun:
         """Freeze the cluster, ending any command that waits for an event. Return whether it was running."""
         return self._debugger.halt()
 
-    async def ask(self, line: str, step: int) -> Destination | None:
+    async def run_command(self, line: str, step: int) -> Destination | None:
         """Run a command and return the position to select, if any.
 
         Queries apply to `step`. Commands that change the cluster apply to its latest step.

@@ -93,7 +93,7 @@ class DebugRun:
 
     # ---- commands -----------------------------------------------------------------------------------------------
 
-    async def ask(self, line: str, step: int) -> Destination | None:
+    async def run_command(self, line: str, step: int) -> Destination | None:
         """Run a command at `step` and return the position to select, if any.
 
         Raise `UsageError` for an invalid command, and `EnvironmentFailed` for a file that cannot be written.

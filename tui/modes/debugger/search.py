@@ -23,7 +23,7 @@ SEARCH_HINT = "Examples: leader, RequestVote from n4, n3 suspected, crash (tab t
 class Navigator(Protocol):
     """The parts of the debugger's controller that the search uses."""
 
-    def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None: ...
+    def go_to(self, step: int, message: int = 0, match_number: int = 0, match_count: int = 0) -> None: ...
     def show_notice(self, text: str) -> None: ...
 
 
@@ -93,7 +93,7 @@ class SearchController:
             self._navigator.show_notice(str(error))
             return False
         targets = list(dict.fromkeys(targets))
-        hit_number = state.hit  # a step can have several matches
+        hit_number = state.match_number  # a step can have several matches
         if hit_number and not inclusive:
             beyond = targets[hit_number:] if by > 0 else targets[: hit_number - 1]
         else:
@@ -105,7 +105,9 @@ class SearchController:
         if beyond:
             target = beyond[0 if by > 0 else -1]
             self._navigator.show_notice("")
-            self._navigator.go(*target, hit=targets.index(target) + 1 if text else 0, hits=len(targets))
+            self._navigator.go_to(
+                *target, match_number=targets.index(target) + 1 if text else 0, match_count=len(targets)
+            )
             return True
         subject = f"match for '{text}'" if text else "election or fault"
         yet = ""

@@ -15,14 +15,14 @@ class DebuggerState(ModeState, frozen=True):
         row: Index of the selected row among the visible rows.
         message: Id of the selected message in that row. With 0, the message with the largest effect on its receiver
             is selected: a role change first, then a log truncation, then any other effect.
-        opened: The expanded folds (rows of collapsed routine messages), each identified by its first step.
+        expanded_folds: The expanded folds (rows of collapsed routine messages), each identified by its first step.
         reason: Index of the selected entry in the WHY pane, which lists causes or command output.
-        hit: Position of the selected search match, from 1; 0 if the selection is not a match.
-        hits: Total number of search matches.
-        compares: Whether two branches (alternative continuations of the run) are shown side by side.
+        match_number: Position of the selected search match, from 1; 0 if the selection is not a match.
+        match_count: Total number of search matches.
+        is_comparing: Whether two branches (alternative continuations of the run) are shown side by side.
         step: The selected step if it has no row of its own; 0 if the row determines the step.
         notice: Why the last key had no effect.
-        by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
+        sort_by_side: Whether the node columns are grouped by side of a network partition, instead of sorted by number.
         voters: Whether only Raft voters have a column; None decides by cluster size.
         source: The kind of run that is shown:
             - "": a simulated run in `faultline debug`.
@@ -34,14 +34,14 @@ class DebuggerState(ModeState, frozen=True):
 
     row: int = 0
     message: int = 0
-    opened: tuple[int, ...] = ()
+    expanded_folds: tuple[int, ...] = ()
     reason: int = 0
-    hit: int = 0
-    hits: int = 0
-    compares: bool = False
+    match_number: int = 0
+    match_count: int = 0
+    is_comparing: bool = False
     step: int = 0
     notice: str = ""
-    by_side: bool = False
+    sort_by_side: bool = False
     voters: bool | None = None
     source: str = ""
 
@@ -51,6 +51,6 @@ class DebuggerState(ModeState, frozen=True):
         return self.source in TIMELINE_TABS
 
     @property
-    def found(self) -> str:
+    def match_text(self) -> str:
         """The position among the search matches as text, such as "2 of 17", or "" if no match is selected."""
-        return f"{self.hit} of {self.hits}" if self.hit else ""
+        return f"{self.match_number} of {self.match_count}" if self.match_number else ""

@@ -65,7 +65,7 @@ class Debugger(Protocol):
     @property
     def has_run(self) -> bool: ...
     def attach(self, run: DebugRun | LabTimeline) -> None: ...
-    def ask_at(self, step: int | None, line: str) -> None: ...
+    def run_command_at(self, step: int | None, line: str) -> None: ...
 
 
 class TimelineTab:
@@ -109,12 +109,12 @@ class TimelineTab:
         branch = self._trace.view.branch
         return TRACE_IS_NEW if branch.at_us(branch.steps) < NEW_TRACE_US else BEFORE_TRACE
 
-    def open_and_ask(self, question: str) -> None:
+    def open_and_run_command(self, question: str) -> None:
         """Show the timeline, and ask a question about the lab's newest step or about the replay's position."""
         self.open()
-        self._dashboard.run_in_background(self._ask_when_shown(question, self._store.view), "timeline")
+        self._dashboard.run_in_background(self._run_command_when_shown(question, self._store.view), "timeline")
 
-    async def _ask_when_shown(self, question: str, view: ClusterView) -> None:
+    async def _run_command_when_shown(self, question: str, view: ClusterView) -> None:
         """Run `question` once the timeline is shown and has every detector's state, or after `FIRST_STEPS_WAIT_S`.
 
         `view` is the cluster view from when the user asked, because a replay keeps playing while its timeline loads.
@@ -128,7 +128,7 @@ class TimelineTab:
             if self._trace is None or self._has_detector_states():
                 break
             await asyncio.sleep(FIRST_DRAW_S)
-        self._debugger.ask_at(self._replay_step(view), question)
+        self._debugger.run_command_at(self._replay_step(view), question)
 
     def _has_detector_states(self) -> bool:
         """Check whether the timeline's newest step shows the failure detector of every running node."""
@@ -260,13 +260,13 @@ class TimelineTab:
             return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
         is_following = at_end or self.is_selection_held
-        is_held = bool(ui.zoom or new.command or new.busy or state.hit)
-        self._held_selection = (state.row, state.step) if is_following and is_held and not state.hit else None
+        is_held = bool(ui.zoom or new.command or new.busy or state.match_number)
+        self._held_selection = (state.row, state.step) if is_following and is_held and not state.match_number else None
         if is_following and not is_held:
             return replace(
                 state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.branch.steps
             )
         if new.branch.trace is not old.branch.trace:
             step = min(selection.step(old, ui), new.branch.steps)
-            return selection.select_step(new.branch, replace(state, opened=(), hit=0), step)
+            return selection.select_step(new.branch, replace(state, expanded_folds=(), match_number=0), step)
         return state

@@ -72,8 +72,8 @@ class Pilot:
         strip = node_glyphs(screen)
         return len(strip) == self._nodes and "★" in strip and not set(strip) & set("◌✖‖")
 
-    def press(self, keys: str, sight: ScreenCondition) -> float | None:
-        return press(self.terminal, keys, sight)
+    def press(self, keys: str, condition: ScreenCondition) -> float | None:
+        return press(self.terminal, keys, condition)
 
     def quit(self) -> None:
         """Quit with the keyboard. The second `q` confirms."""
@@ -81,24 +81,24 @@ class Pilot:
         self.terminal.close()
 
 
-def press(terminal: Terminal, keys: str, sight: ScreenCondition) -> float | None:
-    """Type `keys`, and return the ms from the last key until the screen meets the condition `sight`.
+def press(terminal: Terminal, keys: str, condition: ScreenCondition) -> float | None:
+    """Type `keys`, and return the ms from the last key until the screen meets the condition `condition`.
 
     An escape sequence counts as one key. Return None if the effect does not appear within `EFFECT_WITHIN_S`.
 
-    The last key is typed only once `sight` is false, because the effect could not be timed otherwise. Raise
+    The last key is typed only once `condition` is false, because the effect could not be timed otherwise. Raise
     `EnvironmentFailed` if that does not happen within `START_WITHIN_S`.
     """
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:
         terminal.type(key)
         terminal.read_for(TYPE_S)
-    if terminal.until(lambda screen: not sight(screen), START_WITHIN_S) is None:
+    if terminal.until(lambda screen: not condition(screen), START_WITHIN_S) is None:
         raise EnvironmentFailed(
             f"the expected effect of {keys!r} is already on the screen, so its latency cannot be measured"
         )
     pressed_s = terminal.type(last)
-    at_s = terminal.until(sight, EFFECT_WITHIN_S)
+    at_s = terminal.until(condition, EFFECT_WITHIN_S)
     return None if at_s is None else 1_000 * (at_s - pressed_s)
 
 

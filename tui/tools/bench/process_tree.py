@@ -28,8 +28,8 @@ class Usage(msgspec.Struct, frozen=True):
 class DashboardProcesses:
     """A snapshot of the process tree: the UI process, its supervisor, the zygote, and the zygote's children."""
 
-    def __init__(self, front_pid: int) -> None:
-        front = psutil.Process(front_pid)
+    def __init__(self, ui_pid: int) -> None:
+        front = psutil.Process(ui_pid)
         supervisors = front.children()
         zygotes = [child for supervisor in supervisors for child in supervisor.children()]
         cluster = [child for zygote in zygotes for child in zygote.children()]

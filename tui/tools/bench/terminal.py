@@ -63,14 +63,14 @@ class Terminal:
         os.write(self._fd, keys.encode())
         return at_s
 
-    def until(self, sight: ScreenCondition, within_s: float) -> float | None:
-        """Wait until the screen meets the condition `sight`, and return the arrival time of the output that met it.
+    def until(self, condition: ScreenCondition, within_s: float) -> float | None:
+        """Wait until the screen meets the condition `condition`, and return the arrival time of the output that met it.
 
         Return the current time if the condition is already met, and None on a timeout or if the program exits.
         """
         deadline_s = time.monotonic() + within_s
         at_s = time.monotonic()
-        while not sight(self.current_screen()):
+        while not condition(self.current_screen()):
             if not self._read(deadline_s):
                 return None
             at_s = time.monotonic()

@@ -92,7 +92,7 @@ async def test_escape_cancels_slow_command() -> None:
 async def test_comparison_shows_and_hides_second_diagram() -> None:
     run = new_debug_run()
     await run.play()
-    await run.ask("drop m260", 0)
+    await run.run_command("drop m260", 0)
     await run.play()
     app = FaultlineApp(
         IdleSession(),

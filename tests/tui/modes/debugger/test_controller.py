@@ -33,7 +33,7 @@ class Driver:
         self.run = run or new_debug_run()
         self.store = Store(EMPTY, ui_state(screen="time", has_lab=False))
         self.notices: list[str] = []
-        self.opened: list[str] = []
+        self.expanded_folds: list[str] = []
         context = build_context(self.store, self, DebuggerMode(self.run))
         self.keyboard = Keyboard(context)
         context.controller(DebuggerMode).enter()
@@ -66,13 +66,13 @@ class Driver:
         asyncio.run(task)  # type: ignore[arg-type]
 
     def open(self, what: str) -> None:
-        self.opened.append(what)
+        self.expanded_folds.append(what)
 
     def copy(self, what: str) -> None:
-        self.opened.append(what)
+        self.expanded_folds.append(what)
 
     def request_quit(self) -> None:
-        self.opened.append("leave")
+        self.expanded_folds.append("leave")
 
     def pane_count(self) -> int:
         return len(TimeScreen.PANES)

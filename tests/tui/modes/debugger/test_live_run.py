@@ -27,8 +27,8 @@ def test_resuming_clears_command_output() -> None:
     run = LiveDebugRun(FrozenDebugger())  # type: ignore[arg-type]
     seen: list[tuple[str, Sequence[str]]] = []
     run.changed = lambda view: seen.append((view.busy, view.answer))
-    asyncio.run(run.ask("show", 0))
+    asyncio.run(run.run_command("show", 0))
     assert run.view.answer == ("show: done",)
-    asyncio.run(run.ask("go", 0))
+    asyncio.run(run.run_command("go", 0))
     assert ("go", ()) in seen
     assert ("go", ("show: done",)) not in seen

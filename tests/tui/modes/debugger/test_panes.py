@@ -58,7 +58,9 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
         for row in (0, 4, 6, 10, 10_000):
             opened = (view.branch.rows[-1].step,) if view.branch.rows and row == 10 else ()
             for ascii in (False, True):
-                ui = ui_state(DebuggerState(row=row, opened=opened, reason=3), screen="time", ascii=ascii, pane=3)
+                ui = ui_state(
+                    DebuggerState(row=row, expanded_folds=opened, reason=3), screen="time", ascii=ascii, pane=3
+                )
                 for width, height in sizes:
                     rows = MODES.load_selector(name)(view, ui, width, height)
                     where = (name, seen, row, width, height)
@@ -153,7 +155,7 @@ def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
 def test_narrator_reports_lost_vote_as_not_needed() -> None:
     run = finished_debug_run()
     elects = next(row for row in run.view.branch.rows if row.message_kind == "VoteResponse")
-    asyncio.run(run.ask(f"drop m{elects.messages[-1]}", 0))
+    asyncio.run(run.run_command(f"drop m{elects.messages[-1]}", 0))
     branch = run.view.branch
     lost = next(row for row in branch.rows if elects.messages[-1] in row.messages)
     assert explain_row(branch.trace, lost).endswith(
@@ -174,9 +176,9 @@ def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> 
 def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
     """In the seven-node cluster, five nodes are voters."""
     run = finished_debug_run(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000))
-    place = asyncio.run(run.ask("to leader", 0))
+    place = asyncio.run(run.run_command("to leader", 0))
     assert place is not None
-    lost = asyncio.run(run.ask(f"drop m{place.message}", place.step))
+    lost = asyncio.run(run.run_command(f"drop m{place.message}", place.step))
     assert lost is not None
     branch = run.view.branch
     row = next(row for row in branch.rows if place.message in row.messages)
@@ -185,7 +187,7 @@ def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
 
 def test_status_line_prefers_branch_command_to_search() -> None:
     run = finished_debug_run()
-    asyncio.run(run.ask("drop m906", 876))
+    asyncio.run(run.run_command("drop m906", 876))
     ui = ui_state(
         selection.select_step(run.view.branch, DebuggerState(), 877, 906),
         screen="time",
@@ -233,9 +235,9 @@ def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
         Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))
     ).view
     assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
-    assert _names(view, DebuggerState(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
+    assert _names(view, DebuggerState(sort_by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
     (fault, over) = [place for place, row in enumerate(view.branch.rows) if row.kind == FAULT][-2:]
-    ui = ui_state(DebuggerState(row=fault, by_side=True), screen="time")
+    ui = ui_state(DebuggerState(row=fault, sort_by_side=True), screen="time")
     rows = lines(MODES.load_selector("diagram")(view, ui, 118, len(view.branch.rows) + 1))[1:]
     seam = rows[fault + 2].index("╎")
     seen = [place for place, row in enumerate(rows) if row[seam : seam + 1] == "╎"]
@@ -261,10 +263,10 @@ def _names(view: DebugView, moment: DebuggerState) -> list[str]:
 @pytest.mark.parametrize("place", [1, 6, 9])
 def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int, place: int) -> None:
     run = finished_debug_run(Setup(seed=4, calm=True, faults=(), steps=1_500))
-    won = asyncio.run(run.ask("to leader", 0))
+    won = asyncio.run(run.run_command("to leader", 0))
     assert won is not None
-    asyncio.run(run.ask(f"drop m{won.message}", won.step))
-    ui = ui_state(DebuggerState(row=place, compares=True), screen="time")
+    asyncio.run(run.run_command(f"drop m{won.message}", won.step))
+    ui = ui_state(DebuggerState(row=place, is_comparing=True), screen="time")
     left = lines(MODES.load_selector("diagram")(run.view, ui, 78, height))
     right = lines(MODES.load_selector("other")(run.view, ui, 78, height + 1))
     assert left[1][:6] == right[1][:6]

@@ -73,7 +73,7 @@ def test_queued_jump_without_match_ends_with_run() -> None:
 def test_search_finds_messages_inside_folds(driver: Driver) -> None:
     driver.press("slash")
     driver.type("AppendResponse from n3")
-    assert selection.debugger_state(driver.store.ui).found.startswith("1 of ")
+    assert selection.debugger_state(driver.store.ui).match_text.startswith("1 of ")
     first = driver.step
     driver.press("n")
     assert driver.step > first
@@ -88,14 +88,14 @@ def test_search_finds_messages_inside_folds(driver: Driver) -> None:
 def test_search_visits_every_counted_match(driver: Driver, text: str) -> None:
     driver.press("slash")
     driver.type(text)
-    found = [selection.debugger_state(driver.store.ui).found]
+    found = [selection.debugger_state(driver.store.ui).match_text]
     while not driver.notices:
         driver.press("n")
-        found.append(selection.debugger_state(driver.store.ui).found)
+        found.append(selection.debugger_state(driver.store.ui).match_text)
     count = len(found) - 1
     assert found[:-1] == [f"{number} of {count}" for number in range(1, count + 1)]
     driver.press(*["N"] * (count - 1))
-    assert selection.debugger_state(driver.store.ui).found == f"1 of {count}"
+    assert selection.debugger_state(driver.store.ui).match_text == f"1 of {count}"
 
 
 def test_search_prompt_starts_empty_and_enter_repeats_last_search(driver: Driver) -> None:

@@ -94,7 +94,7 @@ def render_comparison_side(
     row = selection.row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
-    pairs = aligned.align_rows(*branches, selection.debugger_state(ui).opened)
+    pairs = aligned.align_rows(*branches, selection.debugger_state(ui).expanded_folds)
     selected_side = branches.index(view.branch)
     selected_index = next((index for index, pair in enumerate(pairs) if pair[selected_side] is row), 0)
     layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(view.branch, row))

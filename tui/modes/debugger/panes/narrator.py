@@ -41,7 +41,7 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
 
-_FOR_NEWCOMERS: Final = " Each row is one event; press ↓ for the next. Symbols: ★ leader, ● follower, ▲ candidate."
+_INTRODUCTION: Final = " Each row is one event; press ↓ for the next. Symbols: ★ leader, ● follower, ▲ candidate."
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -65,7 +65,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
     if row.kind == FAULT:
-        return f"{labels.faults_and_changes(row.events)}.{'' if row.step else _FOR_NEWCOMERS}"
+        return f"{labels.faults_and_changes(row.events)}.{'' if row.step else _INTRODUCTION}"
     if row.kind == FOLD:
         return f"Routine traffic: {labels.fold_labels(row)[0]}. No roles or votes change. Press enter to expand."
     if row.kind == NOTE:
@@ -101,7 +101,7 @@ def _votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> 
         message.receiver
         for turn in trace.turns_of(sent.receiver, row.last)
         for message in turn.sent
-        if _asks_for(message, sent)
+        if _requests(message, sent)
     }
     have = len(votes) + 1
     needed = majority(len(voters) + 1)
@@ -125,7 +125,7 @@ def _votes_received(trace: RunTrace, response: SentMessage, until: int) -> set[N
     }
 
 
-def _asks_for(message: SentMessage, response: SentMessage) -> bool:
+def _requests(message: SentMessage, response: SentMessage) -> bool:
     """Return whether `message` is a request for the same kind of vote, and the same term, as `response`."""
     request_kind = PRE_VOTE if response.kind == PRE_VOTE_RESPONSE else REQUEST_VOTE
     return message.term == response.term and message.kind == request_kind

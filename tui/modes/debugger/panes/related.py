@@ -94,7 +94,7 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
 def causes(view: DebugView, ui: UiState) -> frozenset[int]:
     """Return the indexes of the rows that contain the causes of the selection."""
     branch = view.branch
-    opened = selection.debugger_state(ui).opened
+    opened = selection.debugger_state(ui).expanded_folds
     chain = reasons(view, ui)
     indexes = [
         selection.row_index_of_message(branch, opened, _request_for_vote(branch.trace, reason.message))
@@ -123,12 +123,14 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
     """
     row = selection.row(view, ui)
     if row is not None and row.kind == FAULT:
-        return _effects_of_fault(view.branch, selection.debugger_state(ui).opened, selection.selected_index(view, ui))
+        return _effects_of_fault(
+            view.branch, selection.debugger_state(ui).expanded_folds, selection.selected_index(view, ui)
+        )
     turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.message(view, ui))
     if turn is None:
         return frozenset()
     indexes = [
-        selection.row_index_of_message(view.branch, selection.debugger_state(ui).opened, number)
+        selection.row_index_of_message(view.branch, selection.debugger_state(ui).expanded_folds, number)
         for number in messages_sent_by(view.branch.trace, turn)
     ]
     return frozenset([index for index in indexes if index is not None])

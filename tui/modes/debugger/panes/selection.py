@@ -93,7 +93,7 @@ def debugger_state(ui: UiState) -> DebuggerState:
 
 
 def visible_rows(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
-    return expand_folds(view.branch, debugger_state(ui).opened)
+    return expand_folds(view.branch, debugger_state(ui).expanded_folds)
 
 
 def selected_index(view: DebugView, ui: UiState) -> int:
@@ -149,7 +149,7 @@ def at_us(view: DebugView, ui: UiState) -> Micros:
 
 def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
     """Return the UI state that selects a step or message, expanding its fold if necessary."""
-    opened = state.opened
+    opened = state.expanded_folds
     exact = to_step
     if not to_message:
         to_step = _last_shown(branch, to_step)
@@ -166,7 +166,7 @@ def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: 
         state,
         row=index,
         message=triggers[0] if triggers else to_message,
-        opened=opened,
+        expanded_folds=opened,
         step=exact * (exact != to_step),
     )
 

@@ -55,7 +55,7 @@ def columns(
 
 def sides(view: DebugView, ui: UiState, branch: Branch) -> PartitionSides | None:
     """Return the partition by which columns are sorted, or None if they are sorted by number."""
-    candidates = partitions(branch) if selection.debugger_state(ui).by_side else ()
+    candidates = partitions(branch) if selection.debugger_state(ui).sort_by_side else ()
     step = selection.step(view, ui)
     return next(
         (partition for partition in reversed(candidates) if partition.began <= step),

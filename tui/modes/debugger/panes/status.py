@@ -24,7 +24,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (position, "dim")]
     search = list[Span]()
     branch_spans = list[Span]()
-    match_position = selection.debugger_state(ui).found
+    match_position = selection.debugger_state(ui).match_text
     if ui.filter:
         search = [
             ("   search ", "dim"),

@@ -133,7 +133,7 @@ def has_priority(view: ClusterView) -> bool:
     return any(rule(view) for rule in (_check_violated, _lab_ended, _recently_tuned))
 
 
-def situation(view: ClusterView) -> Hashable:
+def describe_cluster_state(view: ClusterView) -> Hashable:
     """Return a key for the situation that the sentence describes. It ignores changing backlogs and elapsed times."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _no_write_commits:

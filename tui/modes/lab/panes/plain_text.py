@@ -31,7 +31,7 @@ _UNITS = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
 _CLOCK = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
 _AMOUNT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
 # Symbols and their spoken forms. Screen readers skip most of these symbols, and read the rest by name.
-_SPOKEN_SYMBOLS = (
+_SYMBOL_WORDS = (
     (re.compile(r"(?<!pace )(?<!at )\b(\d+)/(?=\d)"), r"\1 of "),
     (re.compile(r"(?:\bfault )?#(\d+)"), r"fault \1"),
     (re.compile(r"(\b(?:cut|partition)\b[^|]*?) ?\| ?"), r"\1 from "),
@@ -54,7 +54,7 @@ _SPOKEN_SYMBOLS = (
 
 def plain(text: str) -> str:
     """Spell out symbols and units: `cut n1 | n2 for 3s` becomes `cut n1 from n2 for 3 seconds`."""
-    for pattern, spoken in _SPOKEN_SYMBOLS:
+    for pattern, spoken in _SYMBOL_WORDS:
         text = pattern.sub(spoken, text)
     text = _CLOCK.sub(
         lambda match: f"{f'{int(match[1])} h ' if match[1] else ''}{int(match[2])} min {int(match[3])} s", text

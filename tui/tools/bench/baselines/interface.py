@@ -70,12 +70,12 @@ class LoadCounter:
         self.failed = 0
         self.latencies_us: list[int] = []
 
-    def record(self, ok: bool, took_ns: int) -> None:
+    def record(self, ok: bool, elapsed_ns: int) -> None:
         if not self.counting:
             return
         if ok:
             self.done += 1
-            self.latencies_us.append(took_ns // 1_000)
+            self.latencies_us.append(elapsed_ns // 1_000)
         else:
             self.failed += 1
 

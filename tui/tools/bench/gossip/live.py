@@ -26,8 +26,8 @@ _WITHIN_S: Final = 30.0  # the timeout for startup, for a change of settings, an
 _SETTLE_ROUNDS: Final = 4
 
 
-async def measure_live(tell: Progress, cases: Sequence[Case], trials: int, seed: int) -> list[CaseResult]:
-    """Run `trials` trials of each case in one lab. All cases must have the same size. `tell` prints progress."""
+async def measure_live(report_progress: Progress, cases: Sequence[Case], trials: int, seed: int) -> list[CaseResult]:
+    """Run `trials` trials of each case in one lab. All cases must have the same size."""
     spec = LabSpec(nodes=cases[0].nodes, seed=seed, workload_rate=0)
     interval_us = policy_of(spec).gossip.interval_us
     rng = random.Random(seed)
@@ -37,7 +37,7 @@ async def measure_live(tell: Progress, cases: Sequence[Case], trials: int, seed:
         try:
             await lab.until(_have_all_nodes_reported, "all nodes to start", _WITHIN_S)
             for case in cases:
-                tell(f"live: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
+                report_progress(f"live: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
                 await _apply_case(lab, case)
                 await asyncio.sleep(_SETTLE_ROUNDS * interval_us / SECOND)
                 results.append(summarize_case("live", case, await _run_trials(lab, case, trials, interval_us, rng)))

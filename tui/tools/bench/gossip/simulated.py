@@ -26,14 +26,14 @@ from tui.tools.bench.report import Progress
 _POLICY: Final = GossipPolicy()
 
 
-def measure_simulated(tell: Progress, cases: Sequence[Case], trials: int, seed: int) -> Iterator[CaseResult]:
-    """Run `trials` trials of each case in one cluster. All cases must have the same size. `tell` prints progress."""
+def measure_simulated(report_progress: Progress, cases: Sequence[Case], trials: int, seed: int) -> Iterator[CaseResult]:
+    """Run `trials` trials of each case in one cluster. All cases must have the same size."""
     cluster = GossipCluster(cases[0].nodes, _POLICY, seed)
     rng = SeededRng(seed, "origins")
     # A node's first round is followed by a random delay. After that, its rounds are evenly spaced.
     cluster.run_for(_POLICY.interval_us)
     for case in cases:
-        tell(f"simulated: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
+        report_progress(f"simulated: {case.nodes} nodes, fan-out {case.fanout}, {case.loss:.0%} loss")
         cluster.retune(msgspec.structs.replace(_POLICY, fanout=case.fanout))
         cluster.link_fault = LinkFault("", "", loss=case.loss)
         yield summarize_case("simulated", case, [_spread_rumor(cluster, case, rng) for _ in range(trials)])

@@ -85,7 +85,7 @@ class CheckTimes(msgspec.Struct, frozen=True):
     falsified: str
 
 
-def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
+def measure(report_progress: Progress, *, rounds: int, long: int = 0) -> Report:
     """Check `rounds` histories of each type and, if `long` is set, one history of that many operations."""
     histories_by_type = {
         f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]
@@ -94,7 +94,7 @@ def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
     for load in LOADS:
         histories_by_type[load.what] = [generate_history(load, seed) for seed in range(rounds)]
     for what, texts in histories_by_type.items():
-        tell(what)
+        report_progress(what)
         rows[what] = _row([_check_twice(text) for text in texts], _memory_mb(texts[0]))
     lines = table(
         ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"],
@@ -108,7 +108,7 @@ def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
     )
     document: dict[str, Any] = {"rounds": rounds, "histories": rows}
     if long:
-        document["long"] = found = _measure_long_history(tell, long)
+        document["long"] = found = _measure_long_history(report_progress, long)
         lines += [f"`faultline check` on a single-key history ({long} operations, {LONG_CLIENTS} clients):"]
         lines += [
             f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
@@ -117,12 +117,12 @@ def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
     return Report(document, tuple(lines), (target,))
 
 
-def _measure_long_history(tell: Progress, operations: int) -> list[dict[str, Any]]:
+def _measure_long_history(report_progress: Progress, operations: int) -> list[dict[str, Any]]:
     """Time `faultline check` for `--long`: on one long history, and on a copy with a stale read near the end.
 
     Unlike the other histories, each is checked only once and timed by the wall clock.
     """
-    tell(f"generating {operations} operations on one key")
+    report_progress(f"generating {operations} operations on one key")
     history = generate_history(
         HistorySpec("long", operations, LONG_CLIENTS, 1, REGISTER_OPERATIONS, unknown=0.001), seed=1
     )
@@ -131,7 +131,7 @@ def _measure_long_history(tell: Progress, operations: int) -> list[dict[str, Any
         for what in ("original", "with a corrupted read near the end"):
             path = Path(folder, "history.jsonl")
             path.write_text(history if what == "original" else with_late_stale_read(history), encoding="utf-8")
-            tell(f"{operations} operations on one key, {what}")
+            report_progress(f"{operations} operations on one key, {what}")
             found.append(_check_in_subprocess(path))
     return found
 

@@ -84,7 +84,7 @@ PARAMETERS: list[click.Parameter] = [
 
 
 def measure(
-    tell: Progress,
+    report_progress: Progress,
     *,
     nodes: int,
     conditions: Sequence[str],
@@ -116,7 +116,7 @@ def measure(
     lines += textwrap.wrap(f"Current settings: {settings.describe()}", 79, break_on_hyphens=False)
     documents = []
     for condition in (known[name] for name in conditions):
-        tell(f"simulating {_describe(condition)}")
+        report_progress(f"simulating {_describe(condition)}")
         trial = Trial(nodes, policy, condition, seed).run(duration_us)
         results = sweep_settings(trial, duration_us, policy.detect, thresholds, timeouts_us)
         best = fastest_without_false_positives(results)

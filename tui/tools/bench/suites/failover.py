@@ -59,14 +59,16 @@ QUANTILES: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0)
 CHART_CELLS: Final = 40
 
 
-def measure(tell: Progress, *, nodes: int, trials: int, profile: str, seed: int, where: str) -> Report:
+def measure(report_progress: Progress, *, nodes: int, trials: int, profile: str, seed: int, where: str) -> Report:
     """Run the crash trials and then the pause trials in one lab, then simulate each election timeout range."""
     parts: list[Report] = []
     if where != "simulated":
         with asyncio.Runner(loop_factory=loop_factory()) as runner:
-            parts.append(_report(nodes, profile, runner.run(_run_live_trials(tell, nodes, trials, profile, seed))))
+            parts.append(
+                _report(nodes, profile, runner.run(_run_live_trials(report_progress, nodes, trials, profile, seed)))
+            )
     if where != "live":
-        parts.append(_simulated_report(_run_simulated_trials(tell, nodes, trials, seed)))
+        parts.append(_simulated_report(_run_simulated_trials(report_progress, nodes, trials, seed)))
     document = {name: value for part in parts for name, value in part.document.items()}
     return Report(
         document,
@@ -75,11 +77,11 @@ def measure(tell: Progress, *, nodes: int, trials: int, profile: str, seed: int,
     )
 
 
-def _run_simulated_trials(tell: Progress, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
+def _run_simulated_trials(report_progress: Progress, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
     """Return the simulated failover times, by labels such as `150-300 crash`."""
     found: dict[str, list[Micros]] = {}
     for width in TIMEOUT_RANGES_MS:
-        tell(f"simulated: election timeouts of {width[0]} to {width[1]} ms")
+        report_progress(f"simulated: election timeouts of {width[0]} to {width[1]} ms")
         for place, loss in enumerate(FAULTS):
             first = 10_000 * (2 * seed + place)
             found[f"{width[0]}-{width[1]} {loss}"] = [
@@ -88,7 +90,9 @@ def _run_simulated_trials(tell: Progress, nodes: int, trials: int, seed: int) ->
     return found
 
 
-async def _run_live_trials(tell: Progress, nodes: int, trials: int, profile: str, seed: int) -> dict[str, list[Micros]]:
+async def _run_live_trials(
+    report_progress: Progress, nodes: int, trials: int, profile: str, seed: int
+) -> dict[str, list[Micros]]:
     rng = random.Random(seed)
     heartbeat_us = PROFILES[profile].raft.heartbeat_us
     spec = LabSpec(nodes=nodes, voters=nodes, profile=profile, seed=seed, workload_rate=20.0)
@@ -99,7 +103,7 @@ async def _run_live_trials(tell: Progress, nodes: int, trials: int, profile: str
             for loss, order in FAULTS.items():
                 for number in range(1, trials + 1):
                     if number % 10 == 1:
-                        tell(f"{loss} {number} of {trials}")
+                        report_progress(f"{loss} {number} of {trials}")
                     await lab.until(_is_settled, "a stable cluster", WITHIN_S)
                     await asyncio.sleep(heartbeat_us * (1 + rng.random()) / SECOND)
                     found[loss].append(await _time_failover(lab, order))

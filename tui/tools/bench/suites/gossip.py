@@ -72,7 +72,7 @@ PARAMETERS: list[click.Parameter] = [
 
 
 def measure(
-    tell: Progress,
+    report_progress: Progress,
     *,
     live_nodes: Sequence[int],
     simulated_nodes: Sequence[int],
@@ -90,9 +90,13 @@ def measure(
     results: list[CaseResult] = []
     for nodes in live_nodes if where != "simulated" else ():
         with asyncio.Runner(loop_factory=loop_factory()) as runner:
-            results += runner.run(measure_live(tell, cases_of(nodes), trials or _TRIAL_BUDGETS["live"] // nodes, seed))
+            results += runner.run(
+                measure_live(report_progress, cases_of(nodes), trials or _TRIAL_BUDGETS["live"] // nodes, seed)
+            )
     for nodes in simulated_nodes if where != "live" else ():
-        results += measure_simulated(tell, cases_of(nodes), trials or _TRIAL_BUDGETS["simulated"] // nodes, seed)
+        results += measure_simulated(
+            report_progress, cases_of(nodes), trials or _TRIAL_BUDGETS["simulated"] // nodes, seed
+        )
     return build_report(results, round(max_rss_bytes(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss) / 1e6))
 
 

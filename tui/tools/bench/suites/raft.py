@@ -65,7 +65,7 @@ Results = dict[tuple[str, int], list[LoadResult]]
 
 
 def measure(
-    tell: Progress, *, nodes: int, against: str, inflight: tuple[int, ...], for_us: Micros, rounds: int
+    report_progress: Progress, *, nodes: int, against: str, inflight: tuple[int, ...], for_us: Micros, rounds: int
 ) -> Report:
     """Measure faultline and the systems in `against` at each concurrency level."""
     peers = tuple(filter(None, against.split(",")))
@@ -73,17 +73,17 @@ def measure(
     if unknown:
         raise UsageError(f"--against: unknown system {unknown[0]!r} (choose from {', '.join(BASELINES)})")
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
-        figures = runner.run(_run_rounds(tell, nodes, peers, inflight, for_us / SECOND, rounds))
+        figures = runner.run(_run_rounds(report_progress, nodes, peers, inflight, for_us / SECOND, rounds))
     return _report(nodes, peers, inflight, figures)
 
 
 async def _run_rounds(
-    tell: Progress, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
+    report_progress: Progress, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
 ) -> Results:
     figures: Results = {}
     for number in range(1, rounds + 1):
         for system in _create_systems(peers):
-            tell(f"round {number} of {rounds}: {system.name}, {nodes} nodes")
+            report_progress(f"round {number} of {rounds}: {system.name}, {nodes} nodes")
             try:
                 await system.start(nodes)
                 for concurrency in inflight:

@@ -58,11 +58,11 @@ class LoadRun(msgspec.Struct, frozen=True):
         return sum(getattr(outcome, field) for outcome in self.outcomes)
 
 
-def measure(tell: Progress, *, seeds: int, rounds: int, millions: int) -> Report:
+def measure(report_progress: Progress, *, seeds: int, rounds: int, millions: int) -> Report:
     """Run the workloads alternately for `rounds` rounds, then the memory test if `millions` is set."""
     runs: dict[str, list[LoadRun]] = {what: [] for what in LOADS}
     for number in range(1, rounds + 1):
-        tell(f"round {number} of {rounds}")
+        report_progress(f"round {number} of {rounds}")
         for what, setup in LOADS.items():
             runs[what].append(_run_workload(setup, seeds))
     rows = {what: _row(what, found) for what, found in runs.items()}
@@ -79,7 +79,7 @@ def measure(tell: Progress, *, seeds: int, rounds: int, millions: int) -> Report
             at_least=True,
         ),
     ]
-    memory_mb = _memory_mb(tell, millions)
+    memory_mb = _memory_mb(report_progress, millions)
     if memory_mb:
         lines += ["", "memory (MB) after each million steps: " + " ".join(f"{mb:.1f}" for mb in memory_mb)]
     return Report(
@@ -131,7 +131,7 @@ def _cells(what: str, row: dict[str, float]) -> list[str]:
     ]
 
 
-def _memory_mb(tell: Progress, millions: int) -> list[float]:
+def _memory_mb(report_progress: Progress, millions: int) -> list[float]:
     """Run the default workload once, and return this process's RSS in MB after each million steps."""
     if not millions:
         return []
@@ -141,5 +141,5 @@ def _memory_mb(tell: Progress, millions: int) -> list[float]:
     for _ in range(millions):
         world.run(MILLION)
         found.append(round(psutil.Process().memory_info().rss / 1e6, 1))
-        tell(f"{world.steps:,} steps, {found[-1]} MB")
+        report_progress(f"{world.steps:,} steps, {found[-1]} MB")
     return found
