@@ -14,8 +14,9 @@ import msgspec
 _FILLER_WORDS = frozenset(
     re.findall(
         r"\w+",
-        """a account an and at between client customer from host id instance is it job key link node number on order
-        process release replica request scheduler server service the to transaction user was worker""",
+        """a account an and at between client customer from host id instance is it job key leader link member node
+        number on order payment process product purchase release replica request scheduler server service the to
+        transaction transfer user was worker""",
     )
 )
 

@@ -16,6 +16,7 @@ from scenarios.drill.observer import observe_run
 from scenarios.records import Evidence, Records, RecordsDamaged
 from scenarios.records.outcome import Outcome
 from scenarios.spec.alerts import parse_conditioned_source, parse_terms
+from scenarios.spec.backends import server_names
 from scenarios.spec.drill import FAULTED, DetailQuestion, EvidenceRule, ImpactUnit, RecordSelection
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import field, format_value
@@ -80,7 +81,7 @@ class TruthResolver:
             evidence.update(self._find_default_evidence())
         return GroundTruth(
             evidence=_group_by_file(evidence),
-            details=() if drill.detail is None else tuple(dict.fromkeys(self._find_details(drill.detail))),
+            details=() if drill.detail is None else self._add_raft_names(self._find_details(drill.detail)),
             impact=None if drill.impact is None else self._count_impact(drill.impact),
             faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
             examples=tuple(EvidenceExample(*lines[0], rule.shows) for rule, lines in selected if lines and rule.shows),
@@ -166,6 +167,8 @@ class TruthResolver:
         match selection.when:
             case "workload":
                 return self._observation.began_ns <= record.at_ns <= self._observation.ended_ns
+            case "before_fault":
+                return all(record.at_ns < period.from_ns for period in self._periods)
             case "during_fault":
                 return any(period.covers(record.at_ns) for period in self._periods)
             case "after_fault":
@@ -185,6 +188,16 @@ class TruthResolver:
             case "link":
                 return (link for period in self._periods for link in period.links)
         return ()  # the drill's plan has the release ids
+
+    def _add_raft_names(self, details: Iterable[str]) -> tuple[str, ...]:
+        """Remove duplicates, and add the name by which a Raft member's peers and clients log it: "n4" for "kv4"."""
+        raft_names = {
+            server: f"n{number}"
+            for name, backend in self._spec.backends.items()
+            if backend.kind == "etcd"
+            for number, server in enumerate(server_names(name, backend), 1)
+        }
+        return tuple(dict.fromkeys(name for detail in details for name in (detail, raft_names.get(detail, detail))))
 
     def _violations_of(self, rule: str) -> list[Evidence]:
         """Return the violations of an oracle rule, or all violations if `rule` is empty."""

@@ -99,7 +99,8 @@ class RecordSelection(SpecTable, frozen=True, kw_only=True):
         violating: Keep only records in which this field names a subject of a violation, such as an order.
         faulted: Keep only records in which this field names a process that was paused, killed, stopped or skewed.
         cited: Keep only records that the oracle cites.
-        when: Keep only records written during the workload, during an injected fault, or after the first fault began.
+        when: Keep only records written during the workload, before the first injected fault, during a fault, or
+            after the first fault began.
         first: Keep only this many records, the earliest ones.
         last: Keep only this many records, the latest ones.
         per: Apply `first` and `last` separately for each value of this field.
@@ -109,7 +110,7 @@ class RecordSelection(SpecTable, frozen=True, kw_only=True):
     violating: str = ""
     faulted: str = ""
     cited: bool = False
-    when: Literal["always", "workload", "during_fault", "after_fault"] = "always"
+    when: Literal["always", "workload", "before_fault", "during_fault", "after_fault"] = "always"
     first: int = 0
     last: int = 0
     per: str = ""
@@ -216,6 +217,8 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
 
     def completed(self) -> DrillSpec:
         """Return a copy in which `diagnoses`, `right` and `wrong` are all set."""
+        if not self.diagnoses and not self.right:  # the spec has no drill
+            return self
         if not self.diagnoses:
             return msgspec.structs.replace(self, diagnoses=build_diagnoses(self.right, self.wrong))
         wrong = tuple(diagnosis.with_reason for diagnosis in self.diagnoses if not diagnosis.right)

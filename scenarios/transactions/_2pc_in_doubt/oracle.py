@@ -177,7 +177,7 @@ def _overdue_transfers(
             "in_doubt",
             _locations(line for _, part in parts for line in (part.prepared, part.outcome)),
             f"{txn}: locked {details}",
-            subjects=(),
+            subjects=(txn,),
         )
 
 

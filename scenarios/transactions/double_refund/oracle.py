@@ -66,7 +66,7 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: IntentOutco
             (first.where, duplicate.where),
             f"{_refund_id(first)}: refunded for request {first['request']} "
             f"and again for request {duplicate['request']}",
-            subjects=(),
+            subjects=(first["order"],),
         )
         for first, duplicate in repeats(refunded, _refund_id)
     ]

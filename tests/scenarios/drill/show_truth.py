@@ -12,8 +12,6 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from scenarios.catalog import load_incident
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.observations import ObservedLine
@@ -21,7 +19,7 @@ from scenarios.drill.observer import observe_run
 from scenarios.drill.truth_resolver import TruthResolver
 from scenarios.records import Records
 from scenarios.spec.view import kind_of
-from scenarios.verdict.verdicts import read_verdict
+from scenarios.verdict.verdicts import compute_verdict
 
 
 def is_evidence(truth: GroundTruth, line: ObservedLine) -> bool:
@@ -29,8 +27,9 @@ def is_evidence(truth: GroundTruth, line: ObservedLine) -> bool:
 
 
 def print_truth(run_dir: Path, samples: int) -> None:
-    outcome = replace(read_verdict(run_dir).outcome, run_dir=str(run_dir))
-    spec = load_incident(outcome.slug).spec
+    incident = load_incident(Records(run_dir).params().slug)
+    outcome = compute_verdict(incident, run_dir, duration_s=0.0)
+    spec = incident.spec
     resolver = TruthResolver(spec, outcome)
     truth = resolver.resolve()
     observation = observe_run(run_dir, spec)
