@@ -79,7 +79,7 @@ def _trace_rows(process: Process, sketch: CountMin, visitor: str) -> None:
     """Trace each sketch row for the heat map. `stands_at` is the value of the visitor's counter in that row."""
     for number, (row, visitor_column) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
         cells = {"levels": "".join(map(heat_level, row)), "marked": [visitor_column]}
-        process.trace("sketch.row", row=f"row {number}", stands_at=row[visitor_column], cells=cells)
+        process.trace("sketch.row", row=f"row {number}", user=visitor, stands_at=row[visitor_column], cells=cells)
 
 
 def heat_level(count: int) -> str:

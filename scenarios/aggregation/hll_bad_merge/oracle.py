@@ -55,6 +55,7 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         metrics |= {"published": line["users"], "percent_off": round(100 * relative_error, 1)}
         metrics |= {"sum_of_parts": line["parts"]} if line["parts"] else {}
         if abs(relative_error) > tolerance:
+            metrics["users_miscounted"] = abs(line["users"] - actual_users)
             text = f"published {line['users']} users, expected {actual_users} ({100 * relative_error:+.1f}%)"
             violations.append(Evidence("wrong_total", (line.where, "truth.json"), text, subjects=()))
     return OracleResult(tuple(violations), coverage, metrics, fixed=fix_checks, finished=finished)

@@ -22,6 +22,9 @@ Settings:
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Callable
+
 from cluster.backends.redis.client import RedisClient
 from scenarios.aggregation.rate_limit_bypass.central_limiter import CentralCounter, CentralSlidingLog
 from scenarios.aggregation.rate_limit_bypass.leased_limiter import LeasedLimiter
@@ -33,6 +36,7 @@ from scenarios.kit.process import Process
 
 GATEWAYS = 5
 LIMIT = 1_000
+TRACE_EVERY_REQUESTS = 100  # admitted requests of one user between trace events
 
 
 async def main(process: Process) -> None:
@@ -62,4 +66,23 @@ async def main(process: Process) -> None:
         ("leased", "fixed"): with_fail_mode(LeasedLimiter(counters, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,
     }
-    await gateway.run(process, lambda: limiters[process.setting("limiter"), process.setting("window")])
+    traced = UsageTracer(process, lambda: limiters[process.setting("limiter"), process.setting("window")])
+    await gateway.run(process, lambda: traced)
+
+
+class UsageTracer:
+    """Wraps the current limiter, and traces how many requests of each user this gateway has admitted since startup."""
+
+    def __init__(self, process: Process, limiter: Callable[[], Limiter]) -> None:
+        self._process = process
+        self._limiter = limiter
+        self._admitted = Counter[str]()
+
+    async def admit(self, user: str, now_ms: float) -> bool:
+        if not await self._limiter().admit(user, now_ms):
+            return False
+        self._admitted[user] += 1
+        if self._admitted[user] % TRACE_EVERY_REQUESTS == 0:
+            limiter = self._process.setting("limiter")
+            self._process.trace("quota.usage", user=user, admitted=self._admitted[user], quota=LIMIT, limiter=limiter)
+        return True

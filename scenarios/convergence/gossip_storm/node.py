@@ -42,6 +42,7 @@ from scenarios.kit.rpc import OK, serve
 from scenarios.record_writer import write_atomically
 
 MOVED = 301
+STATS_INTERVAL_SECONDS = 4
 GOSSIP_SETTINGS = ("fanout", "boost", "payload", "interval_ms", "pull")
 
 
@@ -68,6 +69,7 @@ async def main(process: Process) -> None:
         process.socket_path(process.name), {"get": node.get, "slots": node.slots, "assign": node.assign}, process.tasks
     )
     process.tasks.create_task(node.gossip())
+    process.tasks.create_task(node.trace_gossip_stats())
     with closing(node.datagrams):
         await process.serve_forever()
 
@@ -85,6 +87,8 @@ class Node:
         self._config = self._current_config()
         self._member = Member(process.name, nodes, saved, self._config, process.rng)
         self._save()
+        self._messages_received = 0
+        self._messages_with_updates = 0
         self.datagrams = GossipSocket(process.work_dir, process.name, self._on_gossip)
 
     async def gossip(self) -> None:
@@ -95,6 +99,16 @@ class Node:
                 self._config = config
                 self._member.reconfigure(config)
             self.datagrams.send(self._member.tick(now_us()))
+
+    async def trace_gossip_stats(self) -> None:
+        """Periodically trace how many gossip messages arrived, and how many of them changed the slot map."""
+        while True:
+            await asyncio.sleep(STATS_INTERVAL_SECONDS * self._process.args["second_ms"] / 1_000)
+            self._process.trace(
+                "gossip.stats", received=self._messages_received, with_updates=self._messages_with_updates
+            )
+            self._messages_received = 0
+            self._messages_with_updates = 0
 
     async def get(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Serve a slot that this node owns, or redirect the client to the owner in this node's map."""
@@ -113,7 +127,9 @@ class Node:
 
     def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
         sends, changed = self._member.receive(sender, message, now_us())
+        self._messages_received += 1
         if changed:
+            self._messages_with_updates += 1
             self._save()
         self.datagrams.send(sends)
 

@@ -68,8 +68,11 @@ def judge(records: Records, params: RunParams) -> OracleResult:
         _stale_map_evidence(sample, owners, second)
         for second, sample in _overdue_seconds(samples, last_move_ns, end_ns, second_ns)
     ]
+    if overdue:
+        overdue[-1] = msgspec.structs.replace(overdue[-1], subjects=_last_stale_nodes(samples, owners))
     history = [line for client in CLIENTS for line in records.history(client)]
-    lost_requests = list(_lost_requests(history, last_move_ns + CONVERGENCE_DEADLINE_MS * 1e6 * params.scale))
+    deadline_ns = last_move_ns + CONVERGENCE_DEADLINE_MS * 1e6 * params.scale
+    lost_requests = list(_lost_requests(history, deadline_ns))
     sample_keys = [(line["look"], line["node"]) for line in maps]
     return OracleResult(
         (*overdue, *lost_requests),
@@ -78,6 +81,9 @@ def judge(records: Records, params: RunParams) -> OracleResult:
             "converged_s": round((end_ns - last_move_ns) / second_ns, 2),
             "rounds": round((end_ns - last_move_ns) / (float(params.settings["interval_ms"]) * 1e6 * params.scale)),
             "redirected_s": _count_redirected_seconds(history, last_move_ns, second_ns),
+            "redirected_after_deadline": sum(
+                line["type"] == "ok" and line["time"] > deadline_ns and line["value"]["hops"] > 0 for line in history
+            ),
         },
         finished={
             "the run lasted until the slot maps converged or the deadline passed": converged_sample is not None
@@ -118,6 +124,12 @@ def _stale_map_evidence(sample: MapSample, owners: list[str], second: int) -> Ev
         f"{summary} during second {second} after the convergence deadline",
         subjects=(),
     )
+
+
+def _last_stale_nodes(samples: list[MapSample], owners: list[str]) -> tuple[str, ...]:
+    """Return the nodes whose maps stayed stale the longest."""
+    stale = next(filter(None, (sample.stale_maps(owners) for sample in reversed(samples))), list[Line]())
+    return tuple(line["node"] for line in stale)
 
 
 def _lost_requests(history: Iterable[Line], from_ns: float) -> Iterator[Evidence]:

@@ -17,6 +17,7 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Callable
 
 import msgspec
@@ -127,7 +128,10 @@ class ServerSession:
                 self._client.pending > 0 and self._policy.has_local_echo and not self._policy.transforms_remote_ops
             )
             self._process.trace("text.heard", by=entry.author, keys=entry.keystroke_count, pending=self._client.pending)
+        words_before = Counter(self.text.split())
         operation = self._client.receive(entry, self._policy)
+        if removed := words_before - Counter(self.text.split()):
+            self._process.trace("text.removed", by=entry.author, revision=self.revision, words=list(removed))
         if entry.is_final:
             self._finished_editors.add(entry.author)
         self.on_change(operation)

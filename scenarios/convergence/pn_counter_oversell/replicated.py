@@ -55,13 +55,13 @@ class Replica(Generic[C]):
         return {"merge": self.merge}
 
     async def sync_forever(self) -> None:
-        """Sync with the peer every `exchange_ms`, ignoring failed attempts."""
+        """Sync with the peer every `exchange_ms`. A failed attempt is only traced."""
         while True:
             try:
                 await self._sync()
                 self.sync_count += 1
             except (OutcomeUnknown, RequestNotSent):
-                pass
+                self._process.trace("sync.failed", peer=self._process.args["peer"])
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
 
     async def merge(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -80,7 +80,10 @@ class Replica(Generic[C]):
         return {"state": msgspec.to_builtins(self.counter)}
 
     def _merge_state(self, state: Any) -> None:
+        stock_before = self.counter.value
         self._update_and_save(self.counter.merge(msgspec.convert(state, type(self.counter))))
+        if self.counter.value != stock_before:
+            self._process.trace("stock.merged", before=stock_before, stock=self.counter.value)
 
     def _update_and_save(self, counter: C) -> None:
         self.counter = counter
@@ -92,6 +95,7 @@ class Replica(Generic[C]):
     def _sell(self, order: str, decremented: C) -> None:
         """Adopt the `decremented` counter, and persist it with the order if `saves=each_sale`."""
         self.counter = decremented
+        self._process.trace("stock.sold", order=order, stock=decremented.value)
         if self._process.setting("saves") == "each_sale":
             self._saved_state = msgspec.json.encode(decremented)
             self._database.confirm(order, self._saved_state)

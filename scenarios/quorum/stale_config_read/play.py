@@ -28,7 +28,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     services = [{"member": 5, "told": 2 if number < WITH_MIN_VERSION else 0} for number in range(IN_RACK_FIVE)]
     services += [{"member": number % 4 + 1, "told": 0} for number in range(SERVICES - IN_RACK_FIVE)]
     rng.shuffle(services)
-    return [{"service": f"svc-{number:02d}", **service} for number, service in enumerate(services, 1)]
+    numbers = rng.sample(range(1_000, 10_000), SERVICES)
+    return [{"service": f"svc-{number}", **service} for number, service in zip(numbers, services, strict=True)]
 
 
 # Each case starts from the broken variant.

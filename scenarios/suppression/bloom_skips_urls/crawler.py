@@ -66,6 +66,9 @@ class Crawler:
         claimed = await self._claim_new_urls(filter_result["fresh"])
         if to_verify:
             claimed += (await self._call_and_record("confirm", self._exact, to_verify))["new"]
+        for url in filter_result["seen"]:
+            if url in self._high_value and url not in claimed:
+                self._process.trace("crawler.skipped", url=url, priority="high", reason="already seen")
         await asyncio.gather(*map(self._get, claimed))
         self._process.trace("crawler.visited", hub=hub, links=len(links), fetched=len(claimed))
 

@@ -72,7 +72,7 @@ def _high_value_missed(
             "high_value_missed",
             _evidence_locations(url, positives),
             f"{url}: high-value page was never fetched",
-            subjects=(),
+            subjects=(url,),
         )
         for url in skipped
         if new_pages[url]

@@ -86,7 +86,7 @@ def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: I
                     (response.where,),
                     f"{_describe_payment(payment)}: "
                     f"confirmed with receipt {response['value'].get('receipt')} but not charged",
-                    subjects=(payment["user"],),
+                    subjects=(payment["user"], payment["id"]),
                 )
             )
     rejected = [

@@ -24,7 +24,8 @@ LOST_RESPONSES = 6
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return each user's payments in order. A user's two rent payments differ only in `entity`."""
     intents = [intent for user in range(1, USERS + 1) for intent in _payments_of(user, rng)]
-    return [{"id": f"i-{number:02}", **intent} for number, intent in enumerate(intents, 1)]
+    numbers = rng.sample(range(1_000, 10_000), len(intents))
+    return [{"id": f"i-{number}", **intent} for number, intent in zip(numbers, intents, strict=True)]
 
 
 def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:

@@ -21,11 +21,16 @@ OVERLAPPING_RETRIES = 5
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return payments with amounts in cents.
+    """Return one payment per customer, with its amount in cents.
 
     The payments that the incident delays are among the first eight, so they complete before the run ends.
     """
-    return [{"id": f"p-{number:02}", "cents": rng.randrange(100, 100_000)} for number in range(1, PAYMENTS + 1)]
+    amounts = [rng.randrange(100, 100_000) for _ in range(PAYMENTS)]
+    customers = rng.sample(range(1_000, 10_000), PAYMENTS)
+    return [
+        {"id": f"p-{number:02}", "cents": cents, "customer": f"customer-{customer}"}
+        for number, (cents, customer) in enumerate(zip(amounts, customers, strict=True), 1)
+    ]
 
 
 # Each case starts from the broken variant, or from the fixed one with base="canonical".

@@ -58,6 +58,7 @@ def test_low_total_is_reported_with_its_record(tmp_path: Path) -> None:
     outcome = run(tmp_path, published(35_739), variant="broken")
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"wrong_total": 1})
     assert outcome.metrics["percent_off"] == -40.4
+    assert outcome.metrics["users_miscounted"] == 24_261
     assert outcome.violations.evidence[0].records[0] == "ledger/merger.jsonl:1"
 
 

@@ -117,6 +117,19 @@ def test_identical_but_stale_maps_are_not_converged(tmp_path: Path) -> None:
     assert run(tmp_path, rollout_ledger).verdict == "FAIL"
 
 
+@pytest.mark.parametrize("converged_s", [5.0, None])
+def test_last_violation_names_the_last_stale_node(tmp_path: Path, converged_s: float | None) -> None:
+    evidence = run(tmp_path, ledger(converged_s, until_s=6.0, stale_node="n31")).violations.evidence
+    assert [violation.subjects for violation in evidence if violation.subjects] == [("n31",)]
+
+
+@pytest.mark.parametrize(("after_s", "count"), [(1.5, 0), (2.5, 1)])
+def test_redirect_counts_as_impact_only_after_the_deadline(tmp_path: Path, after_s: float, count: int) -> None:
+    *earlier, last = history(lost_s=after_s)
+    outcome = run(tmp_path, ledger(5.0), client_history=[*earlier, last | {"type": "ok"}])
+    assert outcome.metrics["redirected_after_deadline"] == count
+
+
 def test_lost_request_counts_only_after_the_deadline(tmp_path: Path) -> None:
     assert run(tmp_path / "late", ledger(1), client_history=history(lost_s=2.5)).violations.by_rule == {
         "lost_request": 1
