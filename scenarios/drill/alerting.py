@@ -6,16 +6,32 @@ written. Baseline batches, which run before the incident starts, supply the norm
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
+from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import AlertState
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 from scenarios.spec.view import evaluate_test
 from scenarios.verdict.metrics import AlertEvaluator, format_message, read_record
 from scenarios.watch.messages import RecordLines
+
+
+def list_alerts(
+    pages: Sequence[AlertFired], states: Sequence[AlertState], batches: Sequence[BatchResult]
+) -> tuple[AlertState, ...]:
+    """Return the state of each alert that paged the trainee, in the order of their first pages.
+
+    A resumed drill has no state for earlier pages. Such an alert has cleared if a whole batch has run since its page.
+    """
+    measured = {state.name: state for state in states}
+    last_began_s = batches[-1].began_s if batches else 0.0
+    return tuple(
+        measured.get(name) or AlertState(name, page.at_s >= last_began_s, page.message)
+        for name, page in {page.name: page for page in pages}.items()
+    )
 
 
 class AlertMonitor:

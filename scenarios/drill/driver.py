@@ -13,7 +13,7 @@ from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
-from scenarios.drill.observations import BatchObservation
+from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import BatchResult
 
@@ -27,6 +27,10 @@ class Driver(Protocol):
     @property
     def settings(self) -> dict[str, str]:
         """The service settings, including changes that apply from the next batch."""
+
+    @property
+    def alert_states(self) -> tuple[AlertState, ...]:
+        """The present state of each alert that has fired."""
 
     @property
     def needs_comparison(self) -> bool:

@@ -25,7 +25,7 @@ from scenarios.drill.driver import ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
-from scenarios.drill.observations import BatchObservation
+from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.observer import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan, baseline_uses_fixed_variant
 from scenarios.drill.scoring import BatchResult
@@ -95,6 +95,10 @@ class IncidentDriver:
             for record in checkpoint.log.actions
             if record.action.verb == Verb.MITIGATE
         )
+
+    @property
+    def alert_states(self) -> tuple[AlertState, ...]:
+        return self._monitor.states
 
     def observe(self, *, live: bool = False) -> BatchObservation:
         return self._observer.snapshot(self._now_ns if live else 0)

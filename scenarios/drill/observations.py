@@ -105,6 +105,14 @@ class AlertState(msgspec.Struct, frozen=True):
     message: str
     current: float | None = None
 
+    def describe(self, *, is_batch_running: bool) -> str:
+        """Return the message together with the current value."""
+        current = "" if self.current is None else f"{self.current:.1f}".removesuffix(".0")
+        if not self.is_firing:
+            return f"now {current}; was: {self.message}" if current else f"was: {self.message}"
+        when = "so far in this batch" if is_batch_running else "at the end of the batch"
+        return f"{self.message} ({current} {when})" if current else self.message
+
 
 class ObservedProcess(msgspec.Struct, frozen=True):
     """The state of one process.

@@ -1,31 +1,45 @@
-"""The read-only commands of a drill's text prompt (`ps`, `log`, `find`, `settings` and so on), and its help text."""
+"""Formats the output of a drill's read-only commands (`metrics`, `log`, `find` and so on), and holds their help."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import Verb, resolve_alias
-from scenarios.drill.observations import BatchObservation, Change, ObservedProcess
+from scenarios.drill.observations import AlertState, BatchObservation, Change, LogEntry
+from scenarios.drill.overview import describe_component
 from scenarios.drill.plan import Plan
-from scenarios.drill.scoring import HINT_COST
-from scenarios.spec.model import IncidentSpec
+from scenarios.drill.score import HINT_COST
+from scenarios.drill.search import SearchResult
+from scenarios.drill.trends import BatchState, ObservedBatch, event_trends, format_measurement, signal_trends
+from scenarios.spec.drill import ServiceOverview
+from scenarios.spec.model import IncidentSpec, SettingSpec
 
 LINES_MAX = 20
+BATCH_COLUMNS_MAX = 4
+_COLUMN_CHARS = 9
 HELP = f"""\
-Investigate (ps, log, find and pin use the last completed batch of requests):
+Investigate (ps and log use the last completed batch of requests):
   status                  show the latest request results and page status
+  service                 show the components and their dependencies
+  alerts                  list the alerts with their current values
+  metrics [TEXT]          compare metrics and event counts with the baseline
   ps                      list processes and the max time between log lines
   log PROCESS [TEXT]      show the log of a process
-  find TEXT               search all logs, for example for an order ID
+  find TEXT               search all batches, for example for an order ID
   changes                 list changes made by you or by a release
   settings                list the service settings and their values
   causes                  list the possible root causes
+  pins                    list the pinned log lines
 Respond:
   ack                     acknowledge the page
-  pin [FILE]              pin a log file as evidence, or list the files
+  severity 1|2|3          set the severity (1 is the most severe)
+  update TEXT             post a status update
+  pin LINE                pin a log line as evidence, such as 4:trace/w1:12
+  unpin LINE              remove a pin
   diagnose CAUSE          choose the root cause by letter, ID or phrase
+  detail TEXT             answer the diagnosis question (levels 2 and 3)
   mitigate SETTING VALUE  change a setting
   restart PROCESS         restart a process (current request batch only)
   note TEXT               write the summary for the post-mortem
@@ -40,7 +54,134 @@ def split_command(text: str) -> tuple[str, str]:
     """Split an interactive line into its verb, with aliases resolved, and its argument."""
     word, _, rest = text.strip().partition(" ")
     verb = resolve_alias(word)
+    if verb == Verb.SEVERITY and word[-1].isdecimal():  # `sev2` is both the command and its argument
+        rest = f"{word} {rest}"
     return (verb, rest.strip()) if rest else (_LISTINGS.get(verb, verb), "")
+
+
+def format_service(service: ServiceOverview, objective: str) -> list[str]:
+    """Format the service overview, with one line per component."""
+    lines = [f"  {service.name}: {service.summary}" if service.summary else f"  {service.name}"]
+    lines += [f"  Objective: {objective}."] if objective else []
+    name_chars = max((len(component.name) for component in service.components), default=0)
+    for component in service.components:
+        calls = f"; calls {', '.join(component.calls)}" if component.calls else ""
+        lines.append(f"  {component.name:<{name_chars}}  {describe_component(component)}{calls}")
+    return lines
+
+
+def format_alerts(alerts: Sequence[AlertState], *, is_batch_running: bool) -> list[str]:
+    return [
+        f"  {'FIRING' if alert.is_firing else 'cleared':<7}  "
+        f"{alert.name}: {alert.describe(is_batch_running=is_batch_running)}"
+        for alert in alerts
+    ] or ["  no alerts"]
+
+
+def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[str]:
+    """Tabulate the signals and the event counts whose name contains `phrase`, for the baseline and recent batches."""
+    if not any(batch.observation.counts for batch in batches):
+        return ["  no metrics yet"]
+    recent = range(max(0, len(batches) - BATCH_COLUMNS_MAX), len(batches))
+    completed = [index for index in recent if batches[index].state != BatchState.RUNNING]
+    headings = [f"batch {batches[index].number}" if index in completed else "so far" for index in recent]
+    table: list[tuple[str, list[str], float]] = [
+        (
+            trend.name,
+            [format_measurement(value, trend.unit) for value in (trend.baseline, *map(trend.value, recent))],
+            trend.directions[-1] or (trend.directions[completed[-1]] if completed else 0),
+        )
+        for trend in signal_trends(batches)
+    ]
+    table += [
+        (event.name, [format_measurement(event.baseline), *map(str, event.counts[recent.start :])], event.deviation)
+        for event in event_trends(batches)
+    ]
+    found = [row for row in table if phrase.lower() in row[0].lower()]
+    if not found:
+        return [f"  no metric matches {phrase!r}"]
+    name_chars = max(len(name) for name, _, _ in found[:LINES_MAX])
+    lines = [
+        f"  {name:<{name_chars}}{''.join(f' {cell:>{_COLUMN_CHARS - 1}}' for cell in cells)}{_mark(deviation)}"
+        for name, cells, deviation in (("metric", ["baseline", *headings], 0), *found[:LINES_MAX])
+    ]
+    omitted = len(found) - LINES_MAX
+    return [*lines, f"  … {omitted} more; select them with `metrics TEXT`"] if omitted > 0 else lines
+
+
+def _mark(deviation: float) -> str:
+    if not deviation:
+        return ""
+    return " high" if deviation > 0 else " low"
+
+
+def format_processes(batch: BatchObservation) -> list[str]:
+    lines = []
+    for process in batch.processes:
+        gap = "no log" if process.longest_gap_s is None else f"longest silence {process.longest_gap_s:.1f} s"
+        restarts = f", started {process.starts} times" if process.starts > 1 else ""
+        lines.append(f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {gap}{restarts}")
+    return lines
+
+
+def format_log(batch: ObservedBatch, process: str, phrase: str) -> list[str]:
+    """Format the last lines of a process that contain `phrase`. Raise `UsageError` if there is no such process."""
+    observation = batch.observation
+    known = {process.name for process in observation.processes} | {file.partition("/")[2] for file in observation.files}
+    if process not in known:
+        problem = f"no log for {process!r}{did_you_mean(process, known)}" if process else "log: expected a process name"
+        raise UsageError(f"{problem}; choose from {', '.join(sorted(known))}")
+    if entries := observation.entries(batch.number, phrase, process):
+        return _format_entries(entries, len(entries))
+    if observation.matching(process=process):
+        return [f"  no lines match {phrase!r}"]
+    return [f"  {process} logged nothing during the last request batch"]
+
+
+def format_search(result: SearchResult) -> list[str]:
+    """Format the last matches of a search, followed by the number of matches in each batch."""
+    if not result.entries:
+        return [f"  no lines match {result.phrase!r}"]
+    counts = ", ".join(f"{count} in batch {number}" for number, count in result.counts.items() if count)
+    return [*_format_entries(result.entries, sum(result.counts.values())), f"  matches: {counts}"]
+
+
+def _format_entries(entries: Sequence[LogEntry], total: int) -> list[str]:
+    """Format the last `LINES_MAX` of `total` log lines. Each starts with the reference that `pin` takes."""
+    omitted = [f"  … {total - LINES_MAX} earlier lines omitted"] if total > LINES_MAX else []
+    shown = entries[-LINES_MAX:]
+    reference_chars = max(len(entry.reference) for entry in shown)
+    return omitted + [
+        f"  {entry.reference:<{reference_chars}}  {entry.at_s:.2f} s {entry.line.level} {entry.line.origin} "
+        f"{entry.line.message}"
+        for entry in shown
+    ]
+
+
+def format_changes(changes: Sequence[Change], plan: Plan) -> list[str]:
+    return [f"  {change.at_s:6.0f} s  {describe_author(change, plan)}  {change.text}" for change in changes] or [
+        "  no changes"
+    ]
+
+
+def describe_author(change: Change, plan: Plan) -> str:
+    """Name the author of a change: the trainee, or a release with its id."""
+    return f"release {plan.release_id(change.text)}" if change.author == "release" else change.author_label
+
+
+def format_settings(settings: Sequence[SettingSpec], current: Mapping[str, str]) -> list[str]:
+    return [
+        f"  {setting.name}={current[setting.name]}  ({', '.join(setting.values)})  {setting.help}"
+        for setting in settings
+    ]
+
+
+def format_causes(plan: Plan) -> list[str]:
+    return [f"  {letter}  {text}" for letter, text in zip("ABCDEFGH", plan.choice_texts, strict=False)]
+
+
+def format_pins(pins: Mapping[str, str]) -> list[str]:
+    return [f"  {target}  {text or '(whole file)'}" for target, text in pins.items()] or ["  no pins"]
 
 
 def run_query(
@@ -51,62 +192,17 @@ def run_query(
     batch: BatchObservation | None,
     changes: Sequence[Change] = (),
 ) -> list[str] | None:
-    """Return the output of a read-only command, or None if the line is not one. Raise `UsageError` if it fails."""
+    """Answer the queries that need only the last batch. `TextPrompt` supersedes this function."""
     verb, rest = split_command(text)
-    match verb:
-        case "help" | "?":
-            return HELP.splitlines()
-        case "settings":
-            return [
-                f"  {setting.name}={settings[setting.name]}  ({', '.join(setting.values)})  {setting.help}"
-                for setting in spec.settings
-                if not setting.configures_failure
-            ]
-        case "changes":
-            return [f"  {change.at_s:6.0f} s  {change.author_label}  {change.text}" for change in changes] or [
-                "  no changes"
-            ]
-        case "causes":
-            return [f"  {letter}  {text}" for letter, text in zip("ABCDEFGH", plan.choice_texts, strict=False)]
-        case "pin" if rest:
-            return None
-        case "ps" | "log" | "find" | "pin" if batch is None:
-            raise UsageError("no request batch has completed yet")
-        case "ps" if batch is not None:
-            return list(_format_processes(batch.processes))
-        case "pin" if batch is not None:
-            return [f"  {' '.join(batch.files)}"]
-        case "log" if batch is not None:
-            name, _, pattern = rest.partition(" ")
-            return _format_matches(batch, pattern, require_log(name, batch))
-        case "find" if batch is not None:
-            return _format_matches(batch, rest)
-    return None
-
-
-def require_log(name: str, batch: BatchObservation) -> str:
-    """Return `name` if that process has a log. Otherwise raise `UsageError`, listing the processes that do."""
-    known = {process.name for process in batch.processes} | {file.partition("/")[2] for file in batch.files}
-    if name not in known:
-        problem = f"no log for {name!r}{did_you_mean(name, known)}" if name else "log: expected a process name"
-        raise UsageError(f"{problem}; choose from {', '.join(sorted(known))}")
-    return name
-
-
-def _format_matches(batch: BatchObservation, pattern: str, process: str = "") -> list[str]:
-    """Format the last `LINES_MAX` log lines that contain `pattern`."""
-    found = batch.matching(pattern, process)
-    more = [f"  … {len(found) - LINES_MAX} earlier lines omitted"] if len(found) > LINES_MAX else []
-    if not found:
-        silent = not batch.matching(process=process)
-        return [
-            f"  {process} logged nothing during the last request batch" if silent else f"  no lines match {pattern!r}"
-        ]
-    return [*more, *(f"  {batch.at_s(line):6.2f} s  {line.process:<10} {line.text}" for line in found[-LINES_MAX:])]
-
-
-def _format_processes(processes: tuple[ObservedProcess, ...]) -> Iterator[str]:
-    for process in processes:
-        gap = "no log" if process.longest_gap_s is None else f"longest silence {process.longest_gap_s:.1f} s"
-        restarts = f", started {process.starts} times" if process.starts > 1 else ""
-        yield f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {gap}{restarts}"
+    last = batch or BatchObservation()
+    name, _, phrase = rest.partition(" ")
+    answers = {
+        "help": HELP.splitlines,
+        "settings": lambda: format_settings(plan.ordered_settings(spec), settings),
+        "changes": lambda: format_changes(changes, plan),
+        "causes": lambda: format_causes(plan),
+        "ps": lambda: format_processes(last),
+        "log": lambda: format_log(ObservedBatch(0, BatchState.CLEAN, last), name, phrase),
+        "find": lambda: format_search(SearchResult(rest).with_batch(0, last)),
+    }
+    return answers[verb]() if verb in answers else None

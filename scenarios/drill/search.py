@@ -7,13 +7,16 @@ returns at most `MATCHES_MAX` lines.
 from __future__ import annotations
 
 import zlib
-from collections import deque
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 import msgspec
 
+from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import BatchObservation, LogEntry
-from scenarios.drill.scoring import BatchResult
+
+if TYPE_CHECKING:
+    from scenarios.drill.session import DrillSession
 
 MATCHES_MAX = 2_000
 _FASTEST_COMPRESSION = 1
@@ -30,6 +33,12 @@ class SearchResult(msgspec.Struct, frozen=True):
     phrase: str = ""
     entries: tuple[LogEntry, ...] = ()
     counts: dict[int, int] = {}
+
+    def with_batch(self, number: int, observation: BatchObservation) -> SearchResult:
+        """Return the result extended by a later batch, which replaces an earlier run with the same number."""
+        matches = observation.entries(number, self.phrase)
+        earlier = [entry for entry in self.entries if entry.batch != number]
+        return SearchResult(self.phrase, (*earlier, *matches)[-MATCHES_MAX:], self.counts | {number: len(matches)})
 
 
 class LogArchive:
@@ -51,14 +60,23 @@ class LogArchive:
         return msgspec.msgpack.decode(zlib.decompress(self._compressed[_key(batch)]), type=BatchObservation)
 
     def search(self, batches: Sequence[BatchResult], phrase: str) -> SearchResult:
-        """Find the lines that contain `phrase`. Of a batch that ran twice, only the second run is searched."""
-        entries = deque[LogEntry](maxlen=MATCHES_MAX)
-        counts: dict[int, int] = {}
-        for number, batch in {batch.number: batch for batch in batches}.items():
-            matches = self.read(batch).entries(number, phrase)
-            counts[number] = len(matches)
-            entries.extend(matches)
-        return SearchResult(phrase, tuple(entries), counts)
+        """Find the lines that contain `phrase`. Of a batch that ran twice, only the second run counts."""
+        result = SearchResult(phrase)
+        for batch in batches:
+            result = result.with_batch(batch.number, self.read(batch))
+        return result
+
+
+def archive_logs(session: DrillSession) -> LogArchive:
+    """Return an archive that receives the log of each batch that the session completes from now on."""
+    archive = LogArchive(session.load_observation)
+
+    def add_last_batch(announcement: str) -> None:
+        if session.observations:
+            archive.add(session.batches[-1], session.observations[-1])
+
+    session.listeners.append(add_last_batch)
+    return archive
 
 
 def _key(batch: BatchResult) -> tuple[int, float]:

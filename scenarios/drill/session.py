@@ -20,7 +20,7 @@ from scenarios.drill.driver import Driver, ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Remark, Rubric, current_pins, last_action
-from scenarios.drill.observations import BatchObservation, Change
+from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import CURRENT_RULES
 from scenarios.records.outcome import AlertFired
@@ -210,6 +210,11 @@ class DrillSession:
     @property
     def alerts(self) -> list[AlertFired]:
         return self._journal.alerts
+
+    @property
+    def alert_states(self) -> tuple[AlertState, ...]:
+        """The present state of each alert that has fired."""
+        return self._driver.alert_states
 
     @property
     def remarks(self) -> list[Remark]:

@@ -11,10 +11,13 @@ from collections.abc import Sequence
 from enum import StrEnum
 from itertools import takewhile
 from statistics import fmean
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, Signal
-from scenarios.drill.scoring import BatchResult
+
+if TYPE_CHECKING:
+    from scenarios.drill.session import DrillSession
 
 BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
 # Measured rates and latencies are noisy, so their normal range is widened by (a share of the baseline, a constant).
@@ -73,11 +76,24 @@ class EventTrend(NamedTuple):
     Attributes:
         name: Process and event, such as "payd charged".
         deviation: Relative deviation of the latest count from the normal range; negative if below it.
+        baseline: The mean count in the baseline batches; None until there is one.
     """
 
     name: str
     counts: tuple[int, ...]
     deviation: float
+    baseline: float | None
+
+
+def observed_batches(session: DrillSession) -> list[ObservedBatch]:
+    """Return the completed batches of a session, followed by the running one."""
+    batches = [
+        ObservedBatch(result.number, batch_state(result), observation)
+        for result, observation in zip(session.batches, session.observations, strict=True)
+    ]
+    if (running := session.live_observation) is not None and session.current_batch is not None:
+        batches.append(ObservedBatch(session.current_batch.number, BatchState.RUNNING, running))
+    return batches
 
 
 def baseline_of(batches: Sequence[ObservedBatch]) -> list[BatchObservation]:
@@ -139,6 +155,7 @@ def event_trends(batches: Sequence[ObservedBatch]) -> list[EventTrend]:
             tuple(batch.observation.counts.get(name, 0) for batch in batches),
             # The counts of a running batch are incomplete, so only an excess is a deviation.
             max(0.0, _deviation(name, baseline, running)) or _deviation(name, baseline, last),
+            fmean(observation.counts.get(name, 0) for observation in baseline) if baseline else None,
         )
         for name in names
     ]

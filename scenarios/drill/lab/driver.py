@@ -37,7 +37,7 @@ from scenarios.drill.journal import Journal
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.faults import NO, NODES, SLOW_LEADER, pick_fault
 from scenarios.drill.lab.observer import LabObserver
-from scenarios.drill.observations import BatchObservation
+from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import BatchResult, last_diagnosis
 from scenarios.records.outcome import AlertFired
@@ -95,6 +95,10 @@ class LabDriver:
 
     def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         """Do nothing: a lab drill has no resume state."""
+
+    @property
+    def alert_states(self) -> tuple[AlertState, ...]:
+        return self._monitor.states
 
     def observe(self, *, live: bool = False) -> BatchObservation:
         return self._observer.snapshot()

@@ -28,24 +28,9 @@ from scenarios.drill.observations import (
     ObservedProcess,
     Signal,
 )
-from scenarios.spec.drill import Component, ServiceOverview
 
 CLIENTS = "clients"
 NODE_SERVICE = "kv"
-SERVICE: Final = ServiceOverview(
-    name="Key-value store",
-    summary="Five nodes replicate every write with Raft. A write commits once a majority has stored it on disk.",
-    components=(
-        Component(
-            name=CLIENTS, processes=(CLIENTS,), role="send reads and writes to the leader", calls=(NODE_SERVICE,)
-        ),
-        Component(
-            name=NODE_SERVICE,
-            processes=("n1", "n2", "n3", "n4", "n5"),
-            role="one leader and its followers, which monitor each other by heartbeats",
-        ),
-    ),
-)
 # Log line kind -> its wording in a node's own log. Other kinds are hidden.
 _VERBS: Final = {
     "LEADER": "became leader",

@@ -23,7 +23,7 @@ FILES = ("ledger/payd", "history/w1", "history/w2")
         ("set fen", ("set fencing",)),
         ("set fencing o", ("set fencing off", "set fencing on")),
         ("take x", ()),
-        ("a", ("ack",)),
+        ("ac", ("ack",)),
         ("reso", ("resolve",)),
         ("mitigate fencing o", ("mitigate fencing off", "mitigate fencing on")),
     ],

@@ -1,0 +1,114 @@
+"""The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cluster.core.errors import UsageError
+from cluster.text.escaping import escape_line
+from scenarios.drill import queries
+from scenarios.drill.actions import Verb, parse_action
+from scenarios.drill.alerting import list_alerts
+from scenarios.drill.overview import SEVERITIES, describe_service
+from scenarios.drill.plan import Plan
+from scenarios.drill.search import archive_logs
+from scenarios.drill.session import DrillSession
+from scenarios.drill.trends import BatchState, ObservedBatch, observed_batches
+from scenarios.spec.model import IncidentSpec
+
+# The suggestion that follows an action, unless the trainee has already taken the suggested action.
+_NEXT_STEPS: dict[str, tuple[Verb, str]] = {
+    Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity: `severity` lists the levels."),
+    Verb.SEVERITY: (Verb.UPDATE, "Next, post a status update with `update TEXT`, and repeat it every few minutes."),
+    Verb.UPDATE: (Verb.PIN, "Investigate with `metrics` and `find`, and `pin` the lines that show the cause."),
+    Verb.RESOLVE: (Verb.NOTE, "Before the debrief, type `note TEXT` to summarize the root cause and your evidence."),
+}
+
+
+class TextPrompt:
+    """Executes typed lines. Create it before the session runs, so that it can keep each batch's log for searches."""
+
+    def __init__(self, session: DrillSession, spec: IncidentSpec, plan: Plan) -> None:
+        self._session = session
+        self._spec = spec
+        self._plan = plan
+        self._archive = archive_logs(session)
+        self._queries: dict[str, Callable[[str], list[str]]] = {
+            "help": lambda rest: queries.HELP.splitlines(),
+            "?": lambda rest: queries.HELP.splitlines(),
+            "service": lambda rest: self._service(),
+            "alerts": lambda rest: self._alerts(),
+            "metrics": lambda rest: queries.format_metrics(observed_batches(session), rest),
+            "ps": lambda rest: [f"  {session.progress}", *queries.format_processes(self._last_batch().observation)],
+            "log": self._log,
+            "find": self._find,
+            "changes": lambda rest: queries.format_changes(session.changes, plan),
+            "settings": lambda rest: queries.format_settings(plan.ordered_settings(spec), session.settings),
+            "causes": lambda rest: [*queries.format_causes(plan), *self._detail_question()],
+            "pins": lambda rest: queries.format_pins(session.pins),
+        }
+        # Without an argument, these actions list their choices.
+        self._listings: dict[str, Callable[[], list[str]]] = {
+            Verb.PIN: lambda: [f"  {' '.join(self._last_batch().observation.files)}"],
+            Verb.UNPIN: lambda: queries.format_pins(session.pins),
+            Verb.SEVERITY: lambda: [f"  {level}  {meaning}" for level, meaning in SEVERITIES.items()],
+            Verb.DETAIL: lambda: self._detail_question() or ["  this drill asks for no detail"],
+        }
+
+    def execute(self, line: str) -> list[str]:
+        """Execute a line and return its output, with control characters escaped. Raise `UsageError` if it fails."""
+        verb, rest = queries.split_command(line)
+        if not verb:
+            output = [f"  {self._session.status}"]
+        elif verb in self._queries:
+            output = self._queries[verb](rest)
+        elif verb in self._listings and not rest:
+            output = self._listings[verb]()
+        else:
+            output = self._perform(line)
+        return list(map(escape_line, output))
+
+    def _perform(self, line: str) -> list[str]:
+        """Perform an action. The session announces it, so the output is at most a suggestion for the next step."""
+        session = self._session
+        action = parse_action(line, self._spec, self._plan.choices)
+        result = session.perform(action)
+        if action.verb == Verb.STATUS:
+            return [f"  {result}"]
+        if action.verb == Verb.DIAGNOSE and not session.detail:
+            return self._detail_question()
+        next_verb, suggestion = _NEXT_STEPS.get(action.verb, (action.verb, ""))
+        return [] if any(record.action.verb == next_verb for record in session.actions) else [f"  {suggestion}"]
+
+    def _detail_question(self) -> list[str]:
+        question = self._session.detail_question
+        return [f"  {question} Answer with `detail TEXT`."] if question else []
+
+    def _service(self) -> list[str]:
+        observations = (batch.observation for batch in observed_batches(self._session))
+        return queries.format_service(describe_service(self._spec, observations), self._spec.report.task)
+
+    def _alerts(self) -> list[str]:
+        session = self._session
+        alerts = list_alerts(session.alerts, session.alert_states, session.batches)
+        return queries.format_alerts(alerts, is_batch_running=session.live_observation is not None)
+
+    def _last_batch(self) -> ObservedBatch:
+        completed = [batch for batch in observed_batches(self._session) if batch.state != BatchState.RUNNING]
+        if not completed:
+            raise UsageError("no request batch has completed yet")
+        return completed[-1]
+
+    def _log(self, rest: str) -> list[str]:
+        name, _, phrase = rest.partition(" ")
+        batch = self._last_batch()
+        return [f"  {self._session.progress}", *queries.format_log(batch, name, phrase)]
+
+    def _find(self, phrase: str) -> list[str]:
+        """Search the completed batches and the running one."""
+        session = self._session
+        result = self._archive.search(session.batches, phrase)
+        running = session.live_observation
+        if running is not None and session.current_batch is not None:
+            result = result.with_batch(session.current_batch.number, running)
+        return [f"  {session.progress}", *queries.format_search(result)]
