@@ -20,7 +20,7 @@ are reported together, each with its location, before the drill starts.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from enum import StrEnum
 
 import msgspec
@@ -250,11 +250,19 @@ def _select_choice(rest: str, choices: Sequence[Choice], former: Sequence[Choice
         if phrase not in letters:
             raise UsageError(f"diagnose: unknown option {phrase.upper()} (choose from A to {max(letters).upper()})")
         return letters[phrase]
-    by_id, by_text, by_former_text = _match_choices(phrase, choices)
-    searches = [by_id, by_text or by_former_text]
+    by_text = _match_text(phrase, choices)
+    by_former_text = [
+        choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)
+    ]
+    searches = [_match_id(phrase, choices), by_text or by_former_text]
     if scripted:
-        former_by_id, former_by_text, former_by_former_text = _match_choices(phrase, former)
-        searches = [by_id, former_by_id, former_by_former_text, by_former_text, by_text, by_text or former_by_text]
+        searches = [
+            _match_id(phrase, choices),
+            _match_id(phrase, former),
+            *_match_former_wordings(phrase, former),
+            *_match_former_wordings(phrase, choices),
+            by_text or _match_text(phrase, former),
+        ]
     for matches in searches:
         if len(matches) == 1:
             return matches[0]
@@ -264,13 +272,22 @@ def _select_choice(rest: str, choices: Sequence[Choice], former: Sequence[Choice
     raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
 
 
-def _match_choices(phrase: str, choices: Sequence[Choice]) -> tuple[list[Choice], list[Choice], list[Choice]]:
-    """Return the choices that a lowercase phrase matches by id, by text and by a former wording."""
-    return (
-        [choice for choice in choices if choice.id == phrase],
-        [choice for choice in choices if phrase and phrase in choice.text.lower()],
-        [choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)],
-    )
+def _match_id(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
+    return [choice for choice in choices if phrase in (choice.id, *choice.former_ids)]
+
+
+def _match_text(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
+    return [choice for choice in choices if phrase and phrase in choice.text.lower()]
+
+
+def _match_former_wordings(phrase: str, choices: Sequence[Choice]) -> Iterator[list[Choice]]:
+    """Yield the matches in each generation of wordings, oldest first: a phrase was unique only within its own.
+
+    In a generation in which a choice was not reworded, it has its current text.
+    """
+    for generation in range(max((len(choice.formerly) for choice in choices), default=0)):
+        wordings = [(*choice.formerly[generation:], choice.text)[0] for choice in choices]
+        yield [choice for choice, text in zip(choices, wordings, strict=True) if phrase and phrase in text.lower()]
 
 
 def _parse_severity(rest: str, spec: IncidentSpec) -> str:

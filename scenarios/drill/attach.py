@@ -36,7 +36,7 @@ Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16
 INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
-    " · wait (hold the next request batch) · go (start the held batch) · leave"
+    " · wait (hold the next request batch and pause the scoring clock) · go (start the held batch) · leave"
 )
 _NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
 _BACKLOG_MAX = 1_000

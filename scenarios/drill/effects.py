@@ -97,6 +97,14 @@ class Effects(msgspec.Struct, frozen=True):
             if measurement.settings[0].partition("=")[0] not in fix_names
         )
 
+    @property
+    def helpful_settings(self) -> Settings:
+        """The settings that fix the incident, are part of its minimal fix, or reduce its impact."""
+        helpful = (Rating.FIXES, Rating.PART_OF_FIX, Rating.MITIGATES)
+        return tuple(
+            measurement.settings[0] for measurement in self.single_settings if self.classify(measurement) in helpful
+        )
+
     def _matches_unmitigated(self, measurement: Measurement) -> bool:
         lowest, highest = self._noise_range
         before = self.unmitigated

@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill import plan as incident_plan
-from scenarios.drill.actions import DrillAction
+from scenarios.drill.actions import DrillAction, is_basic_script
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
 from scenarios.drill.driver import Driver
@@ -21,15 +22,23 @@ from scenarios.drill.lab import faults
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.driver import LabDriver
 from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.truth import build_lab_rubric
 from scenarios.drill.plan import Plan
 from scenarios.drill.rubric import build_rubric
+from scenarios.drill.selection import SEEDED_SLUGS
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec
 
 
 def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
-    """Return the incident spec for a drill. The lab drill's spec is generated from the seed."""
-    return faults.build_spec(seed) if slug == faults.LAB else load_incident(slug).spec
+    """Return the incident spec for a drill. The lab drill's spec is generated from the seed.
+
+    Raise `UsageError` if the incident has no drill.
+    """
+    spec = faults.build_spec(seed) if slug == faults.LAB else load_incident(slug).spec
+    if not spec.drill.diagnoses:
+        raise UsageError(f"{slug} has no drill: add [[drill.diagnosis]] tables to its spec (see docs/drill-spec.md)")
+    return spec
 
 
 def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
@@ -37,9 +46,10 @@ def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> P
     if spec.slug == faults.LAB:
         return faults.plan_lab_drill(seed, level, batches)
     measured = load_shipped(spec.slug)
-    return incident_plan.plan_incident_drill(
-        spec, load_specs(), seed, level, batches, measured.harmless if measured is not None else ()
-    )
+    harmless = measured.harmless if measured is not None else ()
+    helpful = measured.helpful_settings if measured is not None else ()
+    others = [other for other in load_specs() if other.slug in SEEDED_SLUGS]
+    return incident_plan.plan_incident_drill(spec, others, seed, level, batches, harmless, helpful)
 
 
 def create_session(
@@ -55,8 +65,11 @@ def create_session(
     journal = Journal(listener)
     driver: Driver
     if spec.slug == faults.LAB:
-        driver = LabDriver(spec, plan, scale, journal, LabObserver(), LabAlertMonitor())
-        rubric = build_rubric(spec, plan.level)
+        rubric = build_lab_rubric(plan.seed, plan.level)
+        requires_detail = bool(rubric.detail_question) and not is_basic_script(script)
+        driver = LabDriver(
+            spec, plan, scale, journal, LabObserver(), LabAlertMonitor(), requires_detail=requires_detail
+        )
     else:
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, AlertMonitor(spec, scale, journal.page))
         rubric = build_rubric(spec, plan.level, load_shipped(spec.slug))

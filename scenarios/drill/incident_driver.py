@@ -23,12 +23,14 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.driver import ResultCallback
 from scenarios.drill.effects import served_share
+from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.observer import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan, baseline_uses_fixed_variant
 from scenarios.drill.scoring import BatchResult
+from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.records.outcome import Outcome
 from scenarios.spec.model import IncidentSpec, resolve_settings
 from scenarios.spec.view import KIND_FIELD_BY_FOLDER
@@ -134,6 +136,7 @@ class IncidentDriver:
                 batch.number, batch.affected, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
             )
         share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.affected else 1.0
+        truth = await asyncio.to_thread(self._find_truth, outcome) if batch.affected else GroundTruth()
         return BatchResult(
             batch.number,
             batch.affected,
@@ -145,7 +148,16 @@ class IncidentDriver:
             outcome.run_dir,
             self._evidence_files(outcome),
             share,
+            truth=truth,
         )
+
+    def _find_truth(self, outcome: Outcome) -> GroundTruth:
+        """Return the facts of an affected batch. Only the plan knows which releases caused the incident."""
+        truth = find_ground_truth(self._spec, outcome)
+        detail = self._spec.drill.detail
+        if detail is not None and detail.answer == "release":
+            return replace(truth, details=self._plan.trigger_releases)
+        return truth
 
     def _evidence_files(self, outcome: Outcome) -> tuple[str, ...]:
         """Return the prefixes of the log files that show the root cause."""

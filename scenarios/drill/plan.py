@@ -30,11 +30,13 @@ class Choice(msgspec.Struct, frozen=True):
     Attributes:
         id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
         formerly: Its wordings in earlier versions of faultline, which drill scripts may still use.
+        former_ids: Likewise, its earlier ids.
     """
 
     id: str
     text: str
     formerly: tuple[str, ...] = ()
+    former_ids: tuple[str, ...] = ()
 
     @classmethod
     def from_diagnosis(cls, diagnosis: Diagnosis, prefix: str = "") -> Choice:
@@ -65,7 +67,7 @@ class Level(msgspec.Struct, frozen=True):
     max_releases: int
 
 
-LEVELS = {1: Level(30.0, 16, 5, 1.5, 0), 2: Level(20.0, 24, 8, 1.0, 1), 3: Level(15.0, 30, 8, 0.75, 2)}
+LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level(15.0, 36, 8, 0.75, 2)}
 
 
 class Batch(msgspec.Struct, frozen=True):
@@ -141,35 +143,65 @@ def plan_incident_drill(
     level: int,
     batches: int = 0,
     harmless: Sequence[str] = (),
+    helpful: Sequence[str] = (),
 ) -> Plan:
     """Plan a drill of the incident `spec`.
 
-    The root causes of `others` serve as additional wrong choices. `batches` limits the number of batches; 0 uses the
-    level's default. `harmless` lists the settings that releases may change.
+    The root causes of `others` serve as wrong choices if the incident has too few of its own. `batches` limits the
+    number of batches; 0 uses the level's default. `harmless` lists the settings that releases may change, and `helpful`
+    those that were measured to reduce the impact.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)
     difficulty = LEVELS[level]
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
-    similar = sorted((other for other in others if other.slug != spec.slug), key=lambda other: _distance(spec, other))
     correct = Choice.from_diagnosis(spec.drill.root_cause)
-    wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
-    wrong += [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
-    choices = [correct, *wrong[: difficulty.choice_count - 2], FALSE_ALARM]
-    rng.shuffle(choices)
-    releases = tuple(_releases(spec, harmless, baseline_batches, difficulty.max_releases, rng))
-    return Plan(
+    own = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
+    similar = sorted((other for other in others if other.slug != spec.slug), key=lambda other: _distance(spec, other))
+    borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
+    sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
+    # Earlier releases offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
+    former_own = [choice for choice in own if choice.formerly] or own
+    choices, former_choices = shuffle_choices(
+        [correct, *sampled, FALSE_ALARM, *borrowed][: difficulty.choice_count],
+        [correct, *[*former_own, *borrowed][: difficulty.choice_count - 2], FALSE_ALARM],
+        rng,
+    )
+    plan = Plan(
         spec.slug,
         seed,
         level,
         batch_list,
         tuple(choice.text for choice in choices),
         correct.text,
-        releases,
-        tuple(choices),
+        tuple(_releases(spec, harmless, baseline_batches, difficulty.max_releases, rng)),
+        choices,
         correct.id,
+        former_choices,
     )
+    return replace(plan, trigger_releases=tuple(map(plan.release_id, _trigger_settings(spec, helpful))))
+
+
+def shuffle_choices(
+    choices: Sequence[Choice], former: Sequence[Choice], rng: random.Random
+) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
+    """Shuffle the choices and the former choices alike.
+
+    Both start with the true root cause, which therefore keeps the letter that it had in earlier releases.
+    """
+    order = list(range(len(choices)))
+    rng.shuffle(order)
+    return tuple(choices[index] for index in order), tuple(former[index] for index in order if index < len(former))
+
+
+def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
+    """Return the names of the settings whose release causes the incident: those whose rollback helps, if known."""
+    if not baseline_uses_fixed_variant(spec):
+        return []
+    released = [setting for setting in spec.settings if setting.fixed != setting.broken]
+    causal = [setting for setting in released if f"{setting.name}={setting.fixed}" in helpful]
+    return [setting.name for setting in causal or released]
 
 
 def _releases(

@@ -67,6 +67,7 @@ class Reason(StrEnum):
     """Why points were lost."""
 
     CONTINUED_IMPACT = "continued_impact"
+    ONGOING_IMPACT = "ongoing_impact"
     NOT_RECOVERED = "not_recovered"
     LATE_RECOVERY = "late_recovery"
     NO_DIAGNOSIS = "no_diagnosis"

@@ -20,7 +20,7 @@ from scenarios.drill.log import (
     last_diagnosis,
     recovered_since,
 )
-from scenarios.drill.rules import v1
+from scenarios.drill.rules import impact, v1, v2
 from scenarios.drill.rules.v1 import IMPACT_MAX, RECOVERY_TARGET_FACTOR
 from scenarios.drill.score import (
     ACK_PART,
@@ -69,14 +69,14 @@ __all__ = [
     "score_drill",
 ]
 
-CURRENT_RULES = 1
+CURRENT_RULES = 2
 
 
 def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
     """Grade a drill. Only rules 1 read `drill`; later rules find what they need in the log."""
-    return v1.score_drill(log, drill)
+    return v1.score_drill(log, drill) if log.rules == 1 else v2.score_drill(log)
 
 
 def preventable_batches(log: DrillLog, drill: DrillSpec) -> list[BatchResult]:
     """Return the affected batches whose impact counts against the trainee."""
-    return v1.preventable_batches(log, drill)
+    return v1.preventable_batches(log, drill) if log.rules == 1 else impact.preventable_batches(log)

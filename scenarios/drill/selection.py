@@ -4,7 +4,7 @@ The choice follows the spaced repetition schedule in `scenarios.drill.history`: 
 its last drill. A family is a group of incidents on one topic, such as convergence (`family` in the incident spec).
 
 Invariant: without a drill history, the seed alone determines the incident. One number therefore gives a whole class
-the same drill without revealing its name.
+the same drill without revealing its name, whichever other incidents are installed (see `SEEDED_SLUGS`).
 """
 
 from __future__ import annotations
@@ -18,6 +18,44 @@ from scenarios.drill.history import SavedDrill, next_due_incident
 from scenarios.spec.model import IncidentSpec
 
 SEED_COUNT = 2**32
+# The incidents that a seed selects from, in order. Any change would give every shared seed a different drill.
+SEEDED_SLUGS = (
+    "split-brain-scheduler",
+    "stale-lock-holder",
+    "lock-leak-crash",
+    "election-storm",
+    "2pc-in-doubt",
+    "saga-no-compensation",
+    "double-refund",
+    "gc-false-positive",
+    "seed-bootstrap",
+    "local-quorum-divergence",
+    "stale-config-read",
+    "one-quorum-stale",
+    "retry-double-charge",
+    "outbox-double-publish",
+    "bloom-skips-urls",
+    "idempotency-key-collision",
+    "rate-limit-bypass",
+    "token-bucket-burst",
+    "cms-collateral",
+    "hll-bad-merge",
+    "lww-lost-update",
+    "pn-counter-oversell",
+    "ot-divergence",
+    "gossip-storm",
+)
+
+
+def seeded_specs(specs: Sequence[IncidentSpec]) -> list[IncidentSpec]:
+    """Return the incidents that a seed selects from. Raise `UsageError` if `specs` lacks any of them."""
+    by_slug = {spec.slug: spec for spec in specs}
+    if missing := [slug for slug in SEEDED_SLUGS if slug not in by_slug]:
+        raise UsageError(
+            f"cannot select a drill by seed: the built-in incident {missing[0]} is missing or invalid; "
+            "name an incident, or reinstall faultline"
+        )
+    return [by_slug[slug] for slug in SEEDED_SLUGS]
 
 
 def pick_incident(
@@ -28,8 +66,17 @@ def pick_incident(
 
 
 def seed_for(slug: str, specs: Sequence[IncidentSpec], first: int) -> int:
-    """Return the first seed, counting from `first`, that picks the incident `slug` from `specs`."""
-    return next(seed % SEED_COUNT for seed in count(first) if pick_incident(specs, seed % SEED_COUNT).slug == slug)
+    """Return the first seed, counting from `first`, that picks the incident `slug` from `specs`.
+
+    Raise `UsageError` if no seed selects it.
+    """
+    if slug not in SEEDED_SLUGS:
+        raise UsageError(
+            f"cannot invite a trainee to {slug}: an invitation can select only a built-in incident; "
+            "let the trainee start the drill, then use --join instructor without an incident"
+        )
+    seeded = seeded_specs(specs)
+    return next(seed % SEED_COUNT for seed in count(first) if pick_incident(seeded, seed % SEED_COUNT).slug == slug)
 
 
 def filter_by_family(specs: Sequence[IncidentSpec], query: str) -> list[IncidentSpec]:

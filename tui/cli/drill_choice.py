@@ -1,6 +1,6 @@
 """Selects the incident for a drill from the command-line options.
 
-An explicit seed selects the same drill for every user, regardless of practice history.
+An explicit seed selects the same drill for every user, regardless of practice history and installed packs.
 """
 
 from __future__ import annotations
@@ -28,16 +28,21 @@ def choose_incident(
         any_incident: The `--random` option, which also ignores the practice history.
         lab: The `--lab` option, which selects a fault in a lab cluster instead of a catalog incident.
     """
-    from scenarios.catalog import load_specs
+    from scenarios.catalog import load_pack_specs, load_specs
     from scenarios.drill.factory import load_drill_spec
     from scenarios.drill.history import load_all
     from scenarios.drill.lab.faults import LAB
-    from scenarios.drill.selection import filter_by_family, pick_incident
+    from scenarios.drill.selection import filter_by_family, pick_incident, seeded_specs
 
     if sum(map(bool, (slug, family or any_incident, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
     if slug or lab:
         return load_drill_spec(LAB if lab else slug, effective_seed)
-    candidates = filter_by_family(load_specs(), family) if family else load_specs()
+    if seed is None:
+        candidates = [spec for spec in (*load_specs(), *load_pack_specs()) if spec.drill.diagnoses]
+    else:
+        candidates = seeded_specs(load_specs())
+    if family:
+        candidates = filter_by_family(candidates, family)
     history = [] if any_incident or seed is not None else load_all(drills_home())[0]
     return pick_incident(candidates, effective_seed, history, time.time())

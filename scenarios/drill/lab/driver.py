@@ -4,6 +4,7 @@ A batch is a fixed period of the cluster's operation. Baseline batches run befor
 
 The trainee's operations are presented as settings, so that the console works as in an incident drill:
 - `repair` sends a simulated repair crew, which heals the fault only if the trainee's last diagnosis is right.
+  At levels 2 and 3, the diagnosis includes the affected nodes.
 - `transfer` moves the leadership to a node.
 - `replace` replaces a node with a new one.
 
@@ -30,16 +31,18 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
-from scenarios.drill.actions import DrillAction
+from scenarios.drill.actions import DrillAction, Verb
 from scenarios.drill.driver import ResultCallback
+from scenarios.drill.ground_truth import GroundTruth, matches_detail
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.lab.alerts import LabAlertMonitor
 from scenarios.drill.lab.faults import NO, NODES, SLOW_LEADER, pick_fault
 from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.lab.truth import find_lab_truth
+from scenarios.drill.log import ActionOutcome, BatchResult, last_action, last_diagnosis
 from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
-from scenarios.drill.scoring import BatchResult, last_diagnosis
 from scenarios.records.outcome import AlertFired
 from scenarios.spec.model import IncidentSpec
 
@@ -53,7 +56,10 @@ RESTART_DOWNTIME = "300ms"
 
 
 class LabDriver:
-    """A `Driver` that runs a five-node lab. `spec` and `plan` come from `scenarios.drill.lab.faults`."""
+    """A `Driver` that runs a five-node lab. `spec` and `plan` come from `scenarios.drill.lab.faults`.
+
+    With `requires_detail`, the repair crew also needs the affected nodes from the trainee.
+    """
 
     needs_comparison = False
 
@@ -65,6 +71,8 @@ class LabDriver:
         journal: Journal,
         observer: LabObserver,
         monitor: LabAlertMonitor,
+        *,
+        requires_detail: bool = False,
     ) -> None:
         self._spec = spec
         self._plan = plan
@@ -72,6 +80,7 @@ class LabDriver:
         self._journal = journal
         self._observer = observer
         self._monitor = monitor
+        self._requires_detail = requires_detail
         self._batch_s = LEVELS[plan.level].batch_interval_s * scale
         self._fault = pick_fault(plan.seed)
         self._fault_injected = False
@@ -165,15 +174,21 @@ class LabDriver:
         self._observer.begin(self._view)
         self._firing_us = 0
         succeeded_before = self._succeeded
+        injected_after_s = None
         if batch.affected and not self._fault_injected:
+            await self._make_target_leader()
+            injected_after_s = round(time.monotonic() - began_s, 3)
             await self._inject_planned_fault()
         await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
         elapsed_s = time.monotonic() - began_s
         succeeded_per_s = (self._succeeded - succeeded_before) / elapsed_s
         if not batch.affected:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
-        self._observations[batch.number] = self._observer.snapshot()
+        observation = self._observations[batch.number] = self._observer.snapshot()
         violations = round(self._firing_us / SECOND)
+        truth = (
+            find_lab_truth(self._fault, observation, violations, injected_after_s) if batch.affected else GroundTruth()
+        )
         return BatchResult(
             batch.number,
             batch.affected,
@@ -185,6 +200,7 @@ class LabDriver:
             "",
             self._spec.drill.evidence_logs,
             round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3),
+            truth=truth,
         )
 
     @property
@@ -192,15 +208,17 @@ class LabDriver:
         """The number of successful client requests since the lab started."""
         return self._view.ops.ok if self._view.ops is not None else 0
 
-    async def _inject_planned_fault(self) -> None:
-        """Inject the drill's fault. For a slow leader, first make the target the leader; a transfer can fail."""
-        self._fault_injected = True
+    async def _make_target_leader(self) -> None:
+        """For a slow leader, transfer the leadership to the fault's target. A transfer can fail, so it is retried."""
         node = self._fault.nodes[0]
         for _ in range(TRANSFERS_MAX if self._fault.kind == SLOW_LEADER else 0):
             if any(term.node == node for term in self._view.leader_terms if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
             await asyncio.sleep(TRANSFER_WAIT_S)
+
+    async def _inject_planned_fault(self) -> None:
+        self._fault_injected = True
         for _ in range(self._fault.steps):
             await self._session.submit(self._fault.command)
             await asyncio.sleep(FAULT_STEP_INTERVAL_S)
@@ -221,7 +239,13 @@ class LabDriver:
             diagnosis = last_diagnosis(self._journal.actions)
             if diagnosis is None:
                 raise UsageError("repair: diagnose the root cause first, so that the crew knows what to repair")
-            self._spawn(self._repair(diagnosis.action, len(self._journal.actions)))
+            detail = last_action(self._journal.actions, Verb.DETAIL) if self._requires_detail else None
+            if self._requires_detail and detail is None:
+                raise UsageError(
+                    "repair: name the affected nodes first with `detail`, so that the crew knows where to go"
+                )
+            nodes = detail.action.argument if detail is not None else ""
+            self._spawn(self._repair(diagnosis.action, nodes, len(self._journal.actions)))
             return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
         self._spawn(self._submit_operation(name, value))
         return "applied immediately"
@@ -249,19 +273,23 @@ class LabDriver:
         on_result(f"sent to the lab: {line}")
         self._journal.add_remark("inject", line)
 
-    async def _repair(self, diagnosis: DrillAction, index: int) -> None:
+    async def _repair(self, diagnosis: DrillAction, nodes: str, index: int) -> None:
         """Simulate a repair crew: wait, then heal the lab if the diagnosis is right.
 
-        The result is stored in the journal's action number `index`.
+        `nodes` is the trainee's detail, or "" if none is required. The result is stored in the journal's action number `index`.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
-        correct = diagnosis.root_cause_id == self._fault.id
+        is_right_place = not nodes or matches_detail(nodes, [" ".join(self._fault.nodes)])
+        correct = diagnosis.root_cause_id == self._plan.root_cause_id and is_right_place
         if correct:
             await self._session.submit("heal")
         result = "fault repaired" if correct else "diagnosed fault not found"
-        self._observer.write("crew", f"{result}: {diagnosis.argument}", self._view.now_us)
+        self._observer.write("crew", f"{result}: {diagnosis.argument}{nodes and f' ({nodes})'}", self._view.now_us)
         actions = self._journal.actions
-        actions[index] = replace(actions[index], result=f"repair crew: {result}", delayed_until_s=self._journal.now_s())
+        outcome = ActionOutcome.REPAIRED if correct else ActionOutcome.WRONG_REPAIR
+        actions[index] = replace(
+            actions[index], result=f"repair crew: {result}", delayed_until_s=self._journal.now_s(), outcome=outcome
+        )
         self._journal.announce(f"repair crew: {result}")
 
     async def _submit_operation(self, name: str, node: str) -> None:

@@ -13,16 +13,21 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator
 from itertools import combinations, zip_longest
+from typing import Literal
 from zlib import crc32
 
 import msgspec
+from msgspec.structs import replace
 
 from cluster.core.types import NodeId
+from scenarios.drill.lab import causes
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
-from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
+from scenarios.drill.lab.observer import SERVICE
+from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan, shuffle_choices
+from scenarios.drill.rubric import DETAIL_LEVEL_MIN
 from scenarios.spec.diagnoses import Diagnosis
-from scenarios.spec.drill import DrillSpec
+from scenarios.spec.drill import ActionItem, DetailQuestion, DrillSpec, ImpactUnit
 from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
 from scenarios.spec.processes import ProcessSpec
 
@@ -38,21 +43,24 @@ class FaultKind(msgspec.Struct, frozen=True):
     """A type of fault.
 
     Attributes:
+        event: The template of the clause that describes its start.
+        follow_ups: The action items for the post-mortem.
         singular_text: The root cause text for one node.
         plural_text: The root cause text for several nodes; empty if the fault affects only one.
         command: The template of the lab command that injects it.
-        symptom: The symptom by which a trainee can recognize it.
-        action_items: The follow-up actions for the post-mortem.
+        fixing_actions: What fixes it, for the debrief.
         node_counts: The numbers of nodes that it can affect.
         steps: How many times the command is repeated, for a fault that builds up gradually.
     """
 
+    cause: causes.Cause
+    event: str
+    follow_ups: tuple[ActionItem, ...]
     singular_text: str
     plural_text: str
     command: str
-    symptom: str
     lesson: str
-    action_items: tuple[str, ...]
+    fixing_actions: tuple[str, ...]
     node_counts: tuple[int, ...] = (1, 3)
     steps: int = 1
 
@@ -66,61 +74,97 @@ SLOW_LEADER = "far"
 
 KINDS = {
     HUNG_PROCESS: FaultKind(
+        cause=causes.HUNG_PROCESS,
+        event="{nodes} hung without exiting",
+        follow_ups=(
+            ActionItem(
+                text="Find out why the process hung: a debugger, a frozen container or memory exhaustion",
+                kind="prevent",
+            ),
+            ActionItem(text="Add a liveness probe that restarts a process that stops responding", kind="mitigate"),
+            ActionItem(text="Alert when a running node stops logging", kind="detect"),
+        ),
         singular_text="Hung process on {nodes}",
         plural_text="Hung processes on {nodes}",
         command=f"pause {{list}} {_FAULT_DURATION}",
-        symptom="a hung process is listed as up but logs nothing",
         lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
 error. The process stops responding, and callers can detect the failure only with a timeout.""",
-        action_items=(
+        fixing_actions=(
             "Find out why the process hung: a debugger, a frozen container or memory exhaustion",
             "Kill and restart the process if it does not recover",
         ),
     ),
     CRASHED_PROCESS: FaultKind(
+        cause=causes.CRASHED_PROCESS,
+        event="{nodes} crashed and stayed down",
+        follow_ups=(
+            ActionItem(text="Find out why the process crashed", kind="prevent"),
+            ActionItem(text="Run each node under a supervisor that restarts it", kind="mitigate"),
+            ActionItem(text="Alert on process exits, without waiting for peers to suspect the node", kind="detect"),
+        ),
         singular_text="Crashed process on {nodes}",
         plural_text="Crashed processes on {nodes}",
         command=f"crash {{list}} for {_FAULT_DURATION}",
-        symptom="a crashed process is listed as down",
         lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further
 failures that it can tolerate. Alert on every node that is down.""",
-        action_items=(
+        fixing_actions=(
             "Find out why the process crashed and was not restarted",
             "Run the process under a supervisor that restarts it",
         ),
     ),
     STALLED_DISK: FaultKind(
+        cause=causes.STALLED_DISK,
+        event="disk writes on {nodes} stopped completing",
+        follow_ups=(
+            ActionItem(text="Find out why the disk stalled, and check other disks of the same model", kind="prevent"),
+            ActionItem(text="Alert on the age of the oldest pending write", kind="detect"),
+            ActionItem(text="Write a runbook for replacing a voter", kind="mitigate"),
+        ),
         singular_text="Stalled disk on {nodes}",
         plural_text="Stalled disks on {nodes}",
         command=f"disk {{list}} hang for {_FAULT_DURATION}",
-        symptom="a node with a stalled disk still sends heartbeats and is not suspected, but its replication lag grows",
         lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node
 with a stalled disk cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending
 write.""",
-        action_items=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
+        fixing_actions=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
     ),
     PARTITION: FaultKind(
+        cause=causes.PARTITION,
+        event="a network partition separated {nodes} from {others}",
+        follow_ups=(
+            ActionItem(text="Find the network device or change that caused the partition", kind="prevent"),
+            ActionItem(
+                text="Spread the voters across failure domains so that a majority survives any single partition",
+                kind="mitigate",
+            ),
+            ActionItem(text="Probe connectivity between every pair of nodes", kind="detect"),
+        ),
         singular_text="Network partition isolating {nodes}",
         plural_text="Network partition separating {nodes} from {others}",
         command=f"cut {{list}} | {{rest}} for {_FAULT_DURATION}",
-        symptom="a partitioned node keeps running and logging, and each side of the partition suspects the other",
         lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides
 which side continues: only a majority of all voters can commit.""",
-        action_items=(
+        fixing_actions=(
             "Repair the network",
             "Spread the voters across failure domains so that a majority survives any single partition",
         ),
         node_counts=(1, 2),
     ),
     SLOW_LEADER: FaultKind(
+        cause=causes.SLOW_LEADER,
+        event="latency rose on all links of the leader, {nodes}",
+        follow_ups=(
+            ActionItem(text="Find out why the links were slow", kind="prevent"),
+            ActionItem(text="Transfer leadership automatically when the leader has a high peer RTT", kind="mitigate"),
+            ActionItem(text="Alert on the peer RTT of the leader", kind="detect"),
+        ),
         singular_text="High latency on all links of the leader, {nodes}",
         plural_text="",
         command=f"slow {{list}} 30ms for {_FAULT_DURATION}",
         steps=5,  # a sudden delay would trigger an election, which removes the symptom
-        symptom="a leader with slow links raises client latency, and its peer RTT is high",
         lesson="""A slow leader can be worse than a dead one: its heartbeats arrive in time to prevent an election, yet
 every write waits for it. Transfer leadership to a healthy node.""",
-        action_items=("First transfer leadership to another node", "Then repair the links"),
+        fixing_actions=("First transfer leadership to another node", "Then repair the links"),
         node_counts=(1,),
     ),
 }
@@ -134,11 +178,26 @@ class LabFault(msgspec.Struct, frozen=True):
 
     @property
     def id(self) -> str:
-        """The stable id of this root cause, such as `killed_n1_n2_n3`."""
+        """The id of this fault, such as `killed_n1_n2_n3`, by which drill scripts may select it."""
         return "_".join((self.kind, *self.nodes))
 
     @property
-    def choice(self) -> Choice:
+    def cause(self) -> causes.Cause:
+        return KINDS[self.kind].cause
+
+    @property
+    def loses_quorum(self) -> bool:
+        """Whether the fault affects a majority of the nodes."""
+        return len(self.nodes) > len(NODES) // 2
+
+    @property
+    def event(self) -> str:
+        """The start of the fault, as a clause."""
+        return KINDS[self.kind].event.format(nodes=join_nodes(self.nodes), others=join_nodes(self._others))
+
+    @property
+    def former_choice(self) -> Choice:
+        """The fault as earlier releases offered it: its kind and its nodes in one choice."""
         return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._others))
 
     @property
@@ -184,8 +243,9 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     rng = random.Random(f"{seed}/{LAB}/{level}")
     baseline_batches = rng.randint(2, 3)
     count = max(batches or difficulty.max_batches, baseline_batches + 1)
-    choices = [fault.choice, *_wrong_choices(fault, rng)[: difficulty.choice_count - 2], FALSE_ALARM]
-    rng.shuffle(choices)
+    former = [fault.former_choice, *_former_wrong_choices(fault, rng)[: difficulty.choice_count - 2], FALSE_ALARM]
+    former[0] = replace(former[0], id=fault.cause.id, former_ids=(fault.id,))
+    choices, former_choices = shuffle_choices(_choices(fault, seed, level), former, rng)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     return Plan(
         LAB,
@@ -195,16 +255,28 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
         tuple(choice.text for choice in choices),
         fault.description,
         (),
-        tuple(choices),
-        fault.id,
+        choices,
+        fault.cause.id,
+        former_choices,
     )
 
 
-def _wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
-    """Return wrong root causes, alternating between another fault on the same nodes and the same fault elsewhere."""
-    same_nodes = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
+def _choices(fault: LabFault, seed: int, level: int) -> list[Choice]:
+    """Return the root causes to offer, the true one first. At level 1, all of them name the affected nodes."""
+    wrong = [cause for cause in causes.CAUSES if cause != fault.cause]
+    suffix = ""
+    if level < DETAIL_LEVEL_MIN:
+        suffix = f" ({join_nodes(fault.nodes)})"
+        wrong = [cause for cause in wrong if len(fault.nodes) == 1 or cause != causes.SLOW_LEADER]
+    sampled = random.Random(f"{seed}/{LAB}/{level}/choices").sample(wrong, LEVELS[level].choice_count - 1)
+    return [Choice(cause.id, cause.text + suffix) for cause in (fault.cause, *sampled)]
+
+
+def _former_wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
+    """Return the wrong choices of earlier releases: other faults on the same nodes, and the same fault elsewhere."""
+    same_nodes = [other.former_choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
     node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
-    other_nodes = [LabFault(fault.kind, nodes).choice for nodes in node_sets]
+    other_nodes = [LabFault(fault.kind, nodes).former_choice for nodes in node_sets]
     rng.shuffle(same_nodes)
     rng.shuffle(other_nodes)
     return [choice for pair in zip_longest(same_nodes, other_nodes) for choice in pair if choice is not None]
@@ -219,6 +291,7 @@ def build_spec(seed: int) -> IncidentSpec:
     """Build an incident spec for the seed's fault, so that scoring and the debrief treat it like any incident."""
     fault = pick_fault(seed)
     kind = KINDS[fault.kind]
+    symptom = fault.cause.symptom
     return IncidentSpec(
         scenario=ScenarioInfo(LAB, 0, fault.description, "Lab cluster", "agreement", 600.0, ""),
         report=OriginalReport(
@@ -230,11 +303,11 @@ def build_spec(seed: int) -> IncidentSpec:
         drill=DrillSpec(
             alert_descriptions=(),
             diagnoses=tuple(_diagnoses(fault)),
-            fixing_actions=kind.action_items,
-            key_evidence=kind.symptom,
+            fixing_actions=kind.fixing_actions,
+            key_evidence=symptom,
             hints=(
                 WHERE_TO_LOOK,
-                f"{kind.symptom[:1].upper()}{kind.symptom[1:]}.",
+                f"{symptom[:1].upper()}{symptom[1:]}.",
                 f"Look at {join_nodes(fault.nodes)}.",
             ),
             evidence_logs=tuple(f"trace/{node}" for node in fault.nodes),
@@ -242,23 +315,37 @@ def build_spec(seed: int) -> IncidentSpec:
             reference="",
             target_detect_s=20.0,
             target_recover_s=25.0,
+            service=SERVICE,
+            trigger=f"During normal operation, {fault.event}.",
+            severity=_severity(fault),
+            impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),
+            detail=DetailQuestion(question="Which node or nodes does the fault affect?"),
+            action_items=kind.follow_ups,
         ).completed(),
     )
 
 
+def _severity(fault: LabFault) -> Literal[1, 2, 3]:
+    """Return 1 for an outage, 2 for slow requests, and 3 for lost redundancy."""
+    if fault.loses_quorum:
+        return 1
+    return 2 if fault.kind == SLOW_LEADER else 3
+
+
 def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield every candidate root cause. A wrong one is ruled out by the symptom that it would have caused."""
-    for count in range(1, len(NODES) // 2 + 2):
-        for nodes in combinations(NODES, count):
-            for candidate in _plausible_faults(nodes):
-                why_not = "" if candidate == fault else KINDS[candidate.kind].symptom
-                yield Diagnosis(
-                    id=candidate.id,
-                    text=candidate.description,
-                    right=candidate == fault,
-                    why_not=why_not,
-                    formerly=candidate.choice.formerly,
-                )
+    """Yield every candidate root cause, followed by those that earlier releases offered and saved drills refer to.
+
+    A wrong one is ruled out by the symptom that it would have caused.
+    """
+    yield Diagnosis(id=fault.cause.id, text=fault.description, right=True, formerly=fault.former_choice.formerly)
+    for cause in causes.CAUSES:
+        if cause != fault.cause:
+            yield Diagnosis(id=cause.id, text=cause.text, why_not=cause.symptom)
+    for nodes in combinations(NODES, len(fault.nodes)):
+        for other in _plausible_faults(nodes):
+            if other != fault and (other.kind == fault.kind or nodes == fault.nodes):
+                formerly = other.former_choice.formerly
+                yield Diagnosis(id=other.id, text=other.description, why_not=other.cause.symptom, formerly=formerly)
 
 
 def _operator_settings() -> tuple[SettingSpec, ...]:

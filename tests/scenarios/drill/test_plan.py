@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
 from scenarios.drill.actions import DrillAction
-from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, plan_incident_drill
+from scenarios.drill.plan import LEVELS, Plan, Release, plan_incident_drill
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.fakes import FakeSession
 
@@ -42,7 +42,7 @@ def test_answers_are_distinct_and_one_is_right(slug: str) -> None:
     for level, rules in LEVELS.items():
         found = plan(slug, level=level)
         assert len({*found.choice_texts}) == len(found.choice_texts) == rules.choice_count
-        assert {found.root_cause, FALSE_ALARM_TEXT} < {*found.choice_texts}
+        assert found.root_cause in found.choice_texts
     right = plan(slug).root_cause
     positions = {plan(slug, seed=seed).choice_texts.index(right) for seed in range(30)}
     assert len(positions) > 3, "the position of the right answer is predictable"

@@ -64,16 +64,18 @@ def without_answer(score):
 def test_released_script_selects_the_same_answer_after_rewording(released, monkeypatch):
     card, drill = reworded_drill(released["slug"], released["seed"], released["level"], monkeypatch)
     assert not set(drill.choice_texts) & set(released["answers"])
-    assert drill.choices[released["right"]].id == drill.root_cause_id
-    for letter, words, choice in zip("ABCDEFGH", released["answers"], drill.choices, strict=False):
+    by_letter = parse_action(f"diagnose {'ABCDEFGH'[released['right']]}", card, drill.choices)
+    assert by_letter.root_cause_id == drill.former_choices[released["right"]].id == drill.root_cause_id
+    for words, choice in zip(released["answers"], drill.former_choices, strict=True):
         unambiguous = [
             part for part in (words, words[1:-1]) if sum(part in answer for answer in released["answers"]) == 1
         ]
-        lines = [f"diagnose {selection}" for selection in (letter, choice.id, *unambiguous)]
+        lines = [f"diagnose {selection}" for selection in (choice.id, *choice.former_ids, *unambiguous)]
         assert words in choice.formerly
-        assert [deed.root_cause_id for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices)] == [
-            choice.id
-        ] * len(lines)
+        assert [
+            deed.root_cause_id
+            for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices, drill.former_choices)
+        ] == [choice.id] * len(lines)
 
 
 def test_script_prefers_former_wording_and_console_prefers_current_text():
@@ -106,7 +108,7 @@ def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points
     card = load_incident(SLUG).spec
     drill = plan_drill(card, 7, 3)
     saved = history.read(SAVED[0])
-    deed = parse_action(f"diagnose {answer}", card, drill.choices)
+    deed = parse_action(f"diagnose {answer}", card, drill.choices, scripted=True, former=drill.former_choices)
     log = replace(
         saved.log,
         plan=drill,

@@ -8,7 +8,7 @@ from cluster.commands.grammar import parse
 from scenarios.drill.actions import parse_action
 from scenarios.drill.debrief import explain_wrong_diagnosis
 from scenarios.drill.lab.faults import KINDS, NODES, all_faults, build_spec, pick_fault, plan_lab_drill
-from scenarios.drill.plan import FALSE_ALARM, FALSE_ALARM_TEXT, LEVELS
+from scenarios.drill.plan import LEVELS
 from tests.scenarios.drill.lab.seeds import SEED_COUNT
 
 
@@ -35,7 +35,7 @@ def test_the_same_seed_makes_the_same_drill_with_one_right_answer(seed: int, lev
     plan = plan_lab_drill(seed, level)
     assert plan_lab_drill(seed, level) == plan
     assert len({*plan.choice_texts}) == len(plan.choice_texts) == LEVELS[level].choice_count
-    assert {plan.root_cause, FALSE_ALARM_TEXT} <= {*plan.choice_texts}
+    assert [choice.id for choice in plan.choices].count(plan.root_cause_id) == 1
     assert [batch.affected for batch in plan.batches][:2] == [False, False]
     assert any(batch.affected for batch in plan_lab_drill(seed, level, batches=1).batches)
 
@@ -43,7 +43,7 @@ def test_the_same_seed_makes_the_same_drill_with_one_right_answer(seed: int, lev
 @pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
 def test_the_debrief_says_why_each_wrong_answer_is_wrong(seed: int) -> None:
     about, plan = build_spec(seed), plan_lab_drill(seed, 3)
-    wrong = [choice.id for choice in plan.choices if choice.id not in (plan.root_cause_id, FALSE_ALARM.id)]
+    wrong = [choice.id for choice in plan.choices if choice.id != plan.root_cause_id]
     assert all(explain_wrong_diagnosis(about, answer) for answer in wrong)
     assert about.drill.right == plan.root_cause
 

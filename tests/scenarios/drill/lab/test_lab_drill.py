@@ -55,9 +55,7 @@ def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
 def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     seed = SEED_COUNT["hung-1"]
     plan = plan_lab_drill(seed, 2)
-    wrong = next(
-        choice.id for choice in plan.choices if choice.id.startswith("hung_") and choice.id != plan.root_cause_id
-    )
+    wrong = next(choice.id for choice in plan.former_choices if choice.id.startswith("hung_"))
     script = tmp_path / "wrong.txt"
     script.write_text(f"at 4 take\nat 8 diagnose {wrong}\nat 10 set repair yes")
     code, found = faultline(*OPTIONS, "--seed", str(seed), "--batches", "6", "--script", str(script))

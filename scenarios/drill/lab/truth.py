@@ -1,0 +1,107 @@
+"""The facts against which a lab drill is scored: the log lines that show its fault, and the operations that fix it."""
+
+from __future__ import annotations
+
+import re
+
+from msgspec.structs import replace
+
+from cluster.core.types import MS
+from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, InjectedFault
+from scenarios.drill.lab.alerts import HIGH_LATENCY_US
+from scenarios.drill.lab.faults import (
+    CRASHED_PROCESS,
+    HUNG_PROCESS,
+    NODES,
+    PARTITION,
+    SLOW_LEADER,
+    STALLED_DISK,
+    LabFault,
+    build_spec,
+    pick_fault,
+)
+from scenarios.drill.log import Rubric
+from scenarios.drill.observations import BatchObservation, ObservedLine
+from scenarios.drill.rubric import build_rubric
+
+# The lowest values of the sampled metrics that a healthy cluster does not reach.
+LAG_MIN = 20
+DISK_LATENCY_MIN_MS = 250
+RTT_MIN_MS = 50
+
+
+def find_lab_truth(
+    fault: LabFault, observation: BatchObservation, degraded_s: int, injected_after_s: float | None
+) -> GroundTruth:
+    """Return the facts of an affected batch in which alerts fired for `degraded_s` seconds.
+
+    `injected_after_s` is when the fault began, or None if it began in an earlier batch.
+    """
+    evidence: dict[str, list[int]] = {}
+    examples: dict[str, EvidenceExample] = {}
+    for line in observation.lines if degraded_s or injected_after_s is not None else ():
+        if shows := _explain_evidence(fault, line):
+            evidence.setdefault(line.file, []).append(line.number)
+            examples.setdefault(shows, EvidenceExample(line.file, line.number, shows))
+        elif degraded_s and line.kind == "status" and _status_shows_fault(fault, line):
+            evidence.setdefault(line.file, []).append(line.number)
+    return GroundTruth(
+        evidence={file: tuple(numbers) for file, numbers in evidence.items()},
+        details=(" ".join(fault.nodes),),
+        impact=degraded_s,
+        faults=() if injected_after_s is None else (InjectedFault(injected_after_s, fault.event),),
+        examples=tuple(examples.values()),
+    )
+
+
+def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
+    """Return what a line shows about the fault, or "" if it is not evidence."""
+    is_faulty = line.process in fault.nodes
+    value = line.value or 0
+    match line.kind:
+        case "DOWN" if is_faulty and fault.kind == CRASHED_PROCESS:
+            return "the process exited"
+        case "SUSPECT" if fault.kind != STALLED_DISK and _crosses_fault(fault, line):
+            return "a peer stopped receiving heartbeats"
+        case "STALL" if is_faulty and fault.kind == STALLED_DISK:
+            return "a write did not complete"
+        case "disk latency ms" if is_faulty and fault.kind == STALLED_DISK and value >= DISK_LATENCY_MIN_MS:
+            return "the oldest pending write keeps getting older"
+        case "peer RTT ms" if is_faulty and fault.kind == SLOW_LEADER and value >= RTT_MIN_MS:
+            return "the leader's round trips are slow"
+        case "replication lag" if is_faulty and value >= LAG_MIN:
+            return "the node is behind the leader"
+        case "p99 latency ms" if value >= HIGH_LATENCY_US / MS:
+            return "client requests are slow"
+        case "ELECT" | "RESIGN" if _has_no_quorum(fault, line):
+            return "the node cannot reach a quorum"
+    return ""
+
+
+def _crosses_fault(fault: LabFault, line: ObservedLine) -> bool:
+    """Return whether a suspicion is between a faulty node and a healthy one."""
+    named = set(re.findall(r"\bn[0-9]+\b", line.text)) - {line.process}
+    return any((node in fault.nodes) != (line.process in fault.nodes) for node in named)
+
+
+def _has_no_quorum(fault: LabFault, line: ObservedLine) -> bool:
+    return fault.loses_quorum or (fault.kind == PARTITION and line.process in fault.nodes)
+
+
+def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
+    """Return whether a node's Raft status shows a log that has stopped growing."""
+    return _has_no_quorum(fault, line) or (fault.kind == STALLED_DISK and line.process in fault.nodes)
+
+
+def build_lab_rubric(seed: int, level: int) -> Rubric:
+    """Build the rubric of a lab drill. Besides a repair, some restarts, replacements and transfers fix the fault."""
+    fault = pick_fault(seed)
+    fixes = [("repair=yes",)]
+    if not fault.loses_quorum:  # a membership change needs a quorum
+        fixes.append(tuple(f"replace={node}" for node in fault.nodes))
+    if fault.kind in (HUNG_PROCESS, CRASHED_PROCESS, SLOW_LEADER):
+        fixes.append(tuple(f"restart={node}" for node in fault.nodes))
+    if fault.kind == SLOW_LEADER:
+        fixes += [(f"transfer={node}",) for node in NODES if node not in fault.nodes]
+    helpful = tuple(change for fix in fixes for change in fix)
+    return replace(build_rubric(build_spec(seed), level), fixes=tuple(fixes), helpful=helpful)

@@ -1,0 +1,153 @@
+"""Assesses a trainee's setting changes, restarts and repairs under scoring rules 2.
+
+A change is `SETTING=VALUE` or `restart=PROCESS`. It is judged by the incident's measured effects (`Rubric`) and, where
+those say nothing, by the batches before and after it. A change that may have contributed to the recovery is never
+called needless.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, recovered_since
+from scenarios.drill.rules.impact import relative_impact
+from scenarios.drill.score import AssessedChange, Assessment
+
+IMPROVED_MAX = 0.8  # the impact after a change, relative to the impact before it, that counts as a reduction
+WORSENED_MIN = 1.5  # likewise for an increase; higher, because violation counts vary between batches
+_BY_OUTCOME = {
+    ActionOutcome.WAS_DOWN: Assessment.HELPFUL,
+    ActionOutcome.REPAIRED: Assessment.HELPFUL,
+    ActionOutcome.WRONG_REPAIR: Assessment.WRONG_REPAIR,
+}
+
+
+def is_change(record: ActionRecord) -> bool:
+    """Return whether an action changes the service."""
+    return record.action.verb in (Verb.MITIGATE, Verb.RESTART)
+
+
+def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
+    """Assess every action that changed the service, in order."""
+    return tuple(
+        AssessedChange(index, _assess(log, record, log.actions[:index]))
+        for index, record in enumerate(log.actions)
+        if is_change(record)
+    )
+
+
+def _assess(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]) -> Assessment:
+    if record.outcome in _BY_OUTCOME:
+        return _BY_OUTCOME[record.outcome]
+    if record.action.verb == Verb.MITIGATE and (assessment := _assess_known_value(log, record, earlier)):
+        return assessment
+    if not any(batch.affected and batch.began_s <= record.at_s for batch in log.batches):
+        return Assessment.NEEDLESS  # nothing was wrong yet
+    change = _change_of(record)
+    if change in log.rubric.harmful and not any(
+        batch.clean and change in _changes_in_force(log, batch.began_s) for batch in log.valid_affected
+    ):
+        return Assessment.HARMFUL
+    if change in log.rubric.helpful or _reduced_impact(log, record) or _may_belong_to_fix(log, change):
+        return Assessment.HELPFUL
+    if change not in log.rubric.neutral and _increased_impact(log, record):
+        return Assessment.HARMFUL
+    return Assessment.NEEDLESS
+
+
+def _assess_known_value(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]) -> Assessment | None:
+    """Assess a change to a value that the setting has had before. Return None for a new value."""
+    name, _, value = record.action.argument.partition("=")
+    own = [
+        other.action.argument
+        for other in earlier
+        if other.action.verb == Verb.MITIGATE and other.action.argument.startswith(f"{name}=")
+    ]
+    if record.action.argument in own:
+        return Assessment.REPEATED
+    if not any(batch.settings.get(name) == value for batch in log.batches if batch.ended_s <= record.at_s):
+        return None
+    released = any(batch.settings.get(name) != value for batch in log.batches if batch.began_s <= record.at_s)
+    return Assessment.ROLLBACK if own or released else Assessment.REPEATED
+
+
+def _change_of(record: ActionRecord) -> str:
+    argument = record.action.argument
+    return f"restart={argument}" if record.action.verb == Verb.RESTART else argument
+
+
+def _changes_between(log: DrillLog, from_s: float, to_s: float) -> list[ActionRecord]:
+    """Return the changes that took effect in a period. A wrong repair changes nothing."""
+    return [
+        record
+        for record in log.actions
+        if is_change(record) and from_s <= record.effective_s <= to_s and record.outcome != ActionOutcome.WRONG_REPAIR
+    ]
+
+
+def _changes_in_force(log: DrillLog, at_s: float) -> set[str]:
+    """Return the trainee's restarts so far, and the latest change of each setting."""
+    latest: dict[str, str] = {}
+    for record in _changes_between(log, 0.0, at_s):
+        change = _change_of(record)
+        latest[change if record.action.verb == Verb.RESTART else change.partition("=")[0]] = change
+    return {*latest.values()}
+
+
+def _has_known_fix(log: DrillLog, at_s: float) -> bool:
+    in_force = _changes_in_force(log, at_s)
+    return any(in_force.issuperset(fix) for fix in log.rubric.fixes)
+
+
+def _surrounding_batches(log: DrillLog, record: ActionRecord) -> tuple[BatchResult, BatchResult] | None:
+    """Return the last affected batch before a change and the first one after it, or None if either is missing.
+
+    If the change was made during the first affected batch, that batch stands for the time before it.
+    """
+    affected = log.valid_affected
+    before = [batch for batch in affected if batch.ended_s <= record.at_s] or affected[:1]
+    after = [batch for batch in affected if batch.began_s >= record.effective_s]
+    return (before[-1], after[0]) if before and after else None
+
+
+def _reduced_impact(log: DrillLog, record: ActionRecord) -> bool:
+    """Return whether the impact fell after a change, and no change that is known to help explains the fall."""
+    batches = _surrounding_batches(log, record)
+    if batches is None:
+        return False
+    before, after = batches
+    if before.clean or relative_impact(log, after) > IMPROVED_MAX * relative_impact(log, before):
+        return False
+    if after.clean:
+        return not _has_known_fix(log, after.began_s)
+    others = _changes_between(log, before.began_s, after.began_s)
+    return not any(_change_of(other) in log.rubric.helpful for other in others)
+
+
+def _increased_impact(log: DrillLog, record: ActionRecord) -> bool:
+    """Return whether the impact rose well above the unmitigated level after a change that was made alone."""
+    batches = _surrounding_batches(log, record)
+    if batches is None:
+        return False
+    before, after = batches
+    if _changes_between(log, before.began_s, after.ended_s) != [record]:
+        return False
+    more_violations = after.violations >= WORSENED_MIN * max(1, before.violations, log.unmitigated_violations)
+    return more_violations or after.served * WORSENED_MIN < before.served
+
+
+def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
+    """Return whether a change may be one step of a fix that was never measured.
+
+    It must have been in force when the service recovered without any known fix. It must also have been measured only
+    alone, or change a setting that a known fix changes too.
+    """
+    since_s = recovered_since(log.valid_affected)
+    if since_s is None or change.startswith("restart="):
+        return False
+    confirmed_s = next(batch.ended_s for batch in log.valid_affected if batch.began_s == since_s)
+    if change not in _changes_in_force(log, confirmed_s) or _has_known_fix(log, confirmed_s):
+        return False
+    fix_names = {other.partition("=")[0] for fix in log.rubric.fixes for other in fix}
+    return change in log.rubric.neutral or change.partition("=")[0] in fix_names

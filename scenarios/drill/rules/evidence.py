@@ -1,0 +1,48 @@
+"""Scores the pinned evidence of a drill for precision, under scoring rules 2."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from scenarios.drill.actions import LineId
+from scenarios.drill.log import DrillLog, current_pins
+from scenarios.drill.score import AssessedPin
+
+LINES_MIN = 2  # the relevant lines that earn full points
+LINES_MAX = 5  # further pins lower the precision, even if they are relevant
+FILE_WEIGHT = 0.5  # a relevant file, as a share of a relevant line
+
+
+def assess_pins(log: DrillLog) -> tuple[AssessedPin, ...]:
+    """Assess each pin that was not removed. Lines of a batch that ended without any result are left out."""
+    with_result = {batch.number for batch in log.batches if batch.verdict != "ERROR"}
+    return tuple(
+        AssessedPin(target, record.result, _is_relevant(log, target))
+        for target, record in current_pins(log.actions).items()
+        if (line := LineId.parse(target)) is None or line.batch in with_result
+    )
+
+
+def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
+    """Return the share of the evidence points: the precision of the pins, reduced if too few are relevant."""
+    if not pins:
+        return 0.0
+    if log.is_basic_script:  # it can pin only files
+        return sum(pin.relevant for pin in pins) / len(pins)
+    relevant = sum(1.0 if LineId.parse(pin.target) else FILE_WEIGHT for pin in pins if pin.relevant)
+    needed = min(LINES_MIN, _relevant_line_count(log) or LINES_MIN)
+    return min(relevant, LINES_MAX) / len(pins) * min(1.0, relevant / needed)
+
+
+def _relevant_line_count(log: DrillLog) -> int:
+    return sum(len(numbers) for batch in log.batches if batch.affected for numbers in batch.truth.evidence.values())
+
+
+def _is_relevant(log: DrillLog, target: str) -> bool:
+    """Return whether a pin shows the incident. If the incident marks no lines, any line of a relevant file does."""
+    line = LineId.parse(target)
+    batches = [batch for batch in log.batches if batch.affected and (line is None or batch.number == line.batch)]
+    if line is not None and _relevant_line_count(log):
+        return any(line.number in batch.truth.evidence.get(line.file, ()) for batch in batches)
+    file = target if line is None else line.file
+    return any(file.startswith(batch.evidence_files) or file in batch.truth.evidence for batch in batches)

@@ -1,0 +1,54 @@
+"""Measures the customer impact of a drill under scoring rules 2."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from scenarios.drill.log import BatchResult, DrillLog, recovered_since
+from scenarios.drill.targets import target_times
+
+# Bounds on the impact of a batch that is not clean, relative to an unmitigated batch. The lower bound keeps a
+# stopgap from counting as a fix: one double payment per batch is still an incident.
+IMPACT_MIN = 0.25
+IMPACT_MAX = 2.0
+# Unmitigated impact for this multiple of the investigation time, after that time has passed, costs all impact points.
+BUDGET_FACTOR = 2
+
+
+def response_start_s(log: DrillLog) -> float:
+    """Return the time of the first page or, if no alert fired, the start of the incident."""
+    if log.alerts:
+        return log.alerts[0].at_s
+    return next((batch.began_s for batch in log.batches if batch.affected), log.duration_s)
+
+
+def relative_impact(log: DrillLog, batch: BatchResult) -> float:
+    """Return a batch's violations relative to an unmitigated batch, or its unserved share if that is larger."""
+    return max(min(IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
+
+
+def preventable_batches(log: DrillLog) -> list[BatchResult]:
+    """Return the affected batches that started after the investigation time."""
+    start_s = response_start_s(log)
+    allowed_s = target_times(log).recovery_s
+    return [batch for batch in log.valid_affected if log.elapsed_s(start_s, batch.began_s) >= allowed_s]
+
+
+def late_impact_loss(log: DrillLog) -> float:
+    """Return the share of the impact points that the preventable batches cost. It can exceed 1."""
+    counted = [batch for batch in preventable_batches(log) if not batch.clean]
+    next_start_s = {batch.began_s: following.began_s for batch, following in pairwise(log.batches)}
+    impact_s = sum(
+        max(IMPACT_MIN, relative_impact(log, batch))
+        * log.elapsed_s(batch.began_s, next_start_s.get(batch.began_s, batch.ended_s))
+        for batch in counted
+    )
+    return impact_s / (BUDGET_FACTOR * target_times(log).recovery_s)
+
+
+def ongoing_impact_loss(log: DrillLog) -> float:
+    """Return the share of the impact points that an unrecovered service costs: its last impact is assumed to last."""
+    affected = log.valid_affected
+    if recovered_since(affected) is not None:
+        return 0.0
+    return max(IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0

@@ -1,0 +1,71 @@
+"""The penalties of scoring rules 2: points that particular actions subtract from the total."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.log import DrillLog
+from scenarios.drill.score import HINT_COST, AssessedChange, Assessment, Deduction, Reason
+
+COSTS = {
+    Reason.NEEDLESS_CHANGE: 4,
+    Reason.HARMFUL_CHANGE: 8,
+    Reason.NEEDLESS_RESTART: 3,
+    Reason.WRONG_REPAIR: 10,
+    Reason.CHANGED_DIAGNOSIS: 5,
+    Reason.PREMATURE_RESOLVE: 5,
+    Reason.HINT: HINT_COST,
+}
+FREE_DIAGNOSIS_CHANGES = 2
+
+
+def list_penalties(log: DrillLog, changes: Sequence[AssessedChange]) -> list[Deduction]:
+    """Return the penalties in the order of the actions that incurred them."""
+    found = [*_change_penalties(log, changes), *_diagnosis_penalties(log), *_resolve_penalties(log), *_hints(log)]
+    return [Deduction(code, COSTS[code], text, action=index) for index, code, text in sorted(found)]
+
+
+# The index of an action, the reason for its penalty, and the reason as text.
+_Penalty = tuple[int, Reason, str]
+
+
+def _change_penalties(log: DrillLog, changes: Sequence[AssessedChange]) -> Iterator[_Penalty]:
+    for change in changes:
+        action = log.actions[change.action].action
+        is_restart = action.verb == Verb.RESTART
+        if change.assessment == Assessment.WRONG_REPAIR:
+            yield change.action, Reason.WRONG_REPAIR, "repair of a fault that did not exist"
+        elif change.assessment == Assessment.HARMFUL:
+            what = f"restart of {action.argument}" if is_restart else action.argument
+            yield change.action, Reason.HARMFUL_CHANGE, f"harmful change: {what}"
+        elif change.assessment == Assessment.NEEDLESS and is_restart:
+            yield change.action, Reason.NEEDLESS_RESTART, f"needless restart of {action.argument}"
+        elif change.assessment == Assessment.NEEDLESS:
+            yield change.action, Reason.NEEDLESS_CHANGE, f"needless change: {action.argument}"
+
+
+def _diagnosis_penalties(log: DrillLog) -> Iterator[_Penalty]:
+    diagnoses = [
+        (index, record.action.root_cause_id)
+        for index, record in enumerate(log.actions)
+        if record.action.verb == Verb.DIAGNOSE
+    ]
+    changed = [index for (_, before), (index, after) in pairwise(diagnoses) if before != after]
+    for count, index in enumerate(changed, 1):
+        if count > FREE_DIAGNOSIS_CHANGES:
+            yield index, Reason.CHANGED_DIAGNOSIS, f"diagnosis changed {count} times"
+
+
+def _resolve_penalties(log: DrillLog) -> Iterator[_Penalty]:
+    """Penalize each `resolve` that the console rejected: the last completed batch was not clean."""
+    for index, record in enumerate(log.actions):
+        if record.action.verb == Verb.RESOLVE:
+            completed = [batch for batch in log.valid_affected if batch.ended_s <= record.at_s]
+            if not completed or not completed[-1].clean:
+                yield index, Reason.PREMATURE_RESOLVE, "resolve before the service had recovered"
+
+
+def _hints(log: DrillLog) -> Iterator[_Penalty]:
+    return ((index, Reason.HINT, "hint") for index, record in enumerate(log.actions) if record.action.verb == Verb.HINT)

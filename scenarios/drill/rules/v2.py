@@ -1,0 +1,295 @@
+"""Scoring rules 2, which reward investigating an incident before changing the service.
+
+A drill starts with 100 points, and every loss is a `Deduction`. A shortfall reduces one part of the score, and a
+penalty reduces the total. `docs/drill-scoring.md` states the rules for trainees.
+
+Invariant: the score depends only on the log. Once released, these rules do not change; a change needs a new version.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from statistics import fmean
+
+from msgspec.structs import replace
+
+from scenarios.drill.actions import LineId, Verb
+from scenarios.drill.ground_truth import matches_detail
+from scenarios.drill.log import DrillLog, current_pins, last_action, last_diagnosis, recovered_since, unscored_reason
+from scenarios.drill.rules.assessment import assess_changes, is_change
+from scenarios.drill.rules.evidence import LINES_MAX, LINES_MIN, assess_pins, evidence_share
+from scenarios.drill.rules.impact import (
+    late_impact_loss,
+    ongoing_impact_loss,
+    preventable_batches,
+    relative_impact,
+    response_start_s,
+)
+from scenarios.drill.rules.penalties import list_penalties
+from scenarios.drill.score import (
+    ACK_PART,
+    COMMUNICATION_PART,
+    DIAGNOSIS_PART,
+    EVIDENCE_PART,
+    IMPACT_PART,
+    RECOVERY_PART,
+    AssessedPin,
+    CustomerImpact,
+    Deduction,
+    Reason,
+    ResponseTimes,
+    Score,
+    score_for_time,
+)
+from scenarios.drill.targets import target_times
+
+MAX_POINTS = {
+    IMPACT_PART: 25,
+    RECOVERY_PART: 20,
+    DIAGNOSIS_PART: 30,
+    EVIDENCE_PART: 15,
+    ACK_PART: 5,
+    COMMUNICATION_PART: 5,
+}
+# A basic script cannot communicate, so those points move to the diagnosis.
+BASIC_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
+DETAIL_POINTS = 10  # of the diagnosis points
+DETAIL_BATCHES_MAX = 3  # the pinned batches whose details are accepted
+SEVERITY_POINTS = 2  # of the communication points
+UPDATE_POINTS = 3
+UNEXPLAINED_SHARE = 0.5  # of the impact and recovery points, lost without the right root cause
+
+
+def score_drill(log: DrillLog) -> Score:
+    """Grade a drill."""
+    max_points = BASIC_SCRIPT_MAX_POINTS if log.is_basic_script else MAX_POINTS
+    times = _response_times(log)
+    pins = assess_pins(log)
+    changes = assess_changes(log)
+    shortfalls = _rounded(
+        *_impact_shortfalls(log),
+        *_recovery_shortfalls(log, times),
+        *_diagnosis_shortfalls(log, max_points[DIAGNOSIS_PART]),
+        *_evidence_shortfalls(log, pins),
+        *_ack_shortfalls(log, times),
+        *_communication_shortfalls(log, times),
+    )
+    parts = {
+        part: round(max(0.0, points - sum(item.points for item in shortfalls if item.part == part)), 1)
+        for part, points in max_points.items()
+    }
+    penalties = _rounded(*_unexplained_fix(log, parts), *list_penalties(log, changes))
+    diagnosis = last_diagnosis(log.actions)
+    return Score(
+        total=max(0, round(sum(parts.values()) - sum(penalty.points for penalty in penalties))),
+        parts=parts,
+        times=times,
+        impact=_customer_impact(log),
+        diagnosis=diagnosis.action.argument if diagnosis else "",
+        is_diagnosis_correct=_is_root_cause_correct(log),
+        recovered=recovered_since(log.valid_affected) is not None,
+        unscored_reason=unscored_reason(log, log.valid_affected),
+        hints=sum(penalty.code == Reason.HINT for penalty in penalties),
+        diagnosis_id=diagnosis.action.root_cause_id if diagnosis else "",
+        max_points=dict(max_points),
+        deductions=(*shortfalls, *penalties),
+        changes=changes,
+        pins=pins,
+        detail=_detail(log),
+        is_detail_correct=_is_detail_correct(log),
+        correct_details=_correct_details(log),
+        incomparable_reason=_incomparable_reason(log),
+    )
+
+
+def _rounded(*deductions: Deduction) -> list[Deduction]:
+    """Round the points to one decimal place, and drop the deductions that cost nothing."""
+    rounded = (replace(deduction, points=round(deduction.points, 1)) for deduction in deductions)
+    return [deduction for deduction in rounded if deduction.points > 0]
+
+
+def _incomparable_reason(log: DrillLog) -> str:
+    if log.is_basic_script:
+        return "the script uses no line pin, detail, severity or status update, so those were not scored"
+    return "the instructor injected a fault" if log.has_injected_fault else ""
+
+
+# ---- response times
+
+
+def _action_times(log: DrillLog, verb: Verb) -> list[float]:
+    return [record.at_s for record in log.actions if record.action.verb == verb]
+
+
+def _recovered_at(log: DrillLog) -> float | None:
+    """Return the time of the change that led to the final streak of clean batches, or else the streak's start."""
+    since_s = recovered_since(log.valid_affected)
+    if since_s is None:
+        return None
+    last_impact_s = max((batch.began_s for batch in log.valid_affected if batch.began_s < since_s), default=0.0)
+    change_times = (record.effective_s for record in log.actions if is_change(record))
+    return max((at_s for at_s in change_times if last_impact_s <= at_s <= since_s), default=since_s)
+
+
+def _response_times(log: DrillLog) -> ResponseTimes:
+    start_s = response_start_s(log)
+
+    def elapsed(at_s: float | None, from_s: float = start_s) -> float | None:
+        return None if at_s is None else round(log.elapsed_s(from_s, at_s), 1)
+
+    acked_s = min(_action_times(log, Verb.ACKNOWLEDGE), default=None)
+    diagnosed_s = max(_action_times(log, Verb.DIAGNOSE)) if _is_root_cause_correct(log) else None
+    return ResponseTimes(
+        page_s=round(start_s, 1) if log.alerts else None,
+        acknowledge_s=elapsed(acked_s),
+        diagnose_s=elapsed(diagnosed_s, start_s if acked_s is None else acked_s),
+        recover_s=elapsed(_recovered_at(log)),
+        severity_s=elapsed(min(_action_times(log, Verb.SEVERITY), default=None)),
+        update_s=elapsed(min(_action_times(log, Verb.UPDATE), default=None)),
+    )
+
+
+def _lateness(code: Reason, part: str, points: float, event: str, elapsed_s: float, target_s: float) -> Deduction:
+    lost = points * (1 - score_for_time(elapsed_s, target_s))
+    return Deduction(code, lost, f"{event} {elapsed_s:.0f} s (target {target_s:.0f} s)", part)
+
+
+# ---- impact and recovery
+
+
+def _customer_impact(log: DrillLog) -> CustomerImpact:
+    shares = [relative_impact(log, batch) for batch in preventable_batches(log)]
+    violations = sum(batch.violations for batch in log.valid_affected)
+    return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
+
+
+def _impact_shortfalls(log: DrillLog) -> Iterator[Deduction]:
+    points = MAX_POINTS[IMPACT_PART]
+    late = round(points * min(1.0, late_impact_loss(log)), 1)
+    text = f"customer impact continued beyond the {target_times(log).recovery_s:.0f} s allowed for investigation"
+    yield Deduction(Reason.CONTINUED_IMPACT, late, text, IMPACT_PART)
+    ongoing = min(points - late, points * ongoing_impact_loss(log))
+    yield Deduction(Reason.ONGOING_IMPACT, ongoing, "the incident was still open when the drill ended", IMPACT_PART)
+
+
+def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    points = MAX_POINTS[RECOVERY_PART]
+    if times.recover_s is None:
+        yield Deduction(Reason.NOT_RECOVERED, points, "the service did not recover", RECOVERY_PART)
+    else:
+        target_s = target_times(log).recovery_s
+        yield _lateness(Reason.LATE_RECOVERY, RECOVERY_PART, points, "mitigated after", times.recover_s, target_s)
+
+
+def _unexplained_fix(log: DrillLog, parts: dict[str, float]) -> Iterator[Deduction]:
+    if not _is_root_cause_correct(log):
+        lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
+        yield Deduction(Reason.UNEXPLAINED_FIX, lost, "impact and recovery count half without the right root cause")
+
+
+# ---- diagnosis and evidence
+
+
+def _is_root_cause_correct(log: DrillLog) -> bool:
+    diagnosis = last_diagnosis(log.actions)
+    return diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
+
+
+def _detail(log: DrillLog) -> str:
+    record = last_action(log.actions, Verb.DETAIL)
+    return record.action.argument if record is not None else ""
+
+
+def _correct_details(log: DrillLog) -> tuple[str, ...]:
+    """Return the accepted answers to the detail question; none if the drill does not score a detail.
+
+    The answer can differ between batches, and all batches together would accept almost any guess. Only these count:
+    the first that has an answer, the latest when the trainee answered, and those of the most recent pins.
+    """
+    if log.is_basic_script or not log.rubric.detail_question:
+        return ()
+    batches = [batch for batch in log.batches if batch.affected and batch.truth.details]
+    answered_s = max(_action_times(log, Verb.DETAIL), default=0.0)
+    latest = [batch for batch in batches if batch.ended_s <= answered_s][-1:]
+    pinned = dict.fromkeys(line.batch for line in map(LineId.parse, reversed(current_pins(log.actions))) if line)
+    numbers = {*(batch.number for batch in (*batches[:1], *latest)), *[*pinned][:DETAIL_BATCHES_MAX]}
+    return tuple(
+        dict.fromkeys(detail for batch in batches if batch.number in numbers for detail in batch.truth.details)
+    )
+
+
+def _is_detail_correct(log: DrillLog) -> bool | None:
+    details = _correct_details(log)
+    return matches_detail(_detail(log), details) if details else None
+
+
+def _diagnosis_shortfalls(log: DrillLog, points: int) -> Iterator[Deduction]:
+    """Yield the loss for a missing or wrong root cause, or else for a missing or wrong detail."""
+    if last_diagnosis(log.actions) is None:
+        yield Deduction(Reason.NO_DIAGNOSIS, points, "no diagnosis", DIAGNOSIS_PART)
+    elif not _is_root_cause_correct(log):
+        yield Deduction(
+            Reason.WRONG_DIAGNOSIS, points, "wrong root cause", DIAGNOSIS_PART, _last_index(log, Verb.DIAGNOSE)
+        )
+    elif _is_detail_correct(log) is False and not _detail(log):
+        yield Deduction(Reason.NO_DETAIL, DETAIL_POINTS, "no answer to the detail question", DIAGNOSIS_PART)
+    elif _is_detail_correct(log) is False:
+        text = f"wrong detail: {_detail(log)}"
+        yield Deduction(Reason.WRONG_DETAIL, DETAIL_POINTS, text, DIAGNOSIS_PART, _last_index(log, Verb.DETAIL))
+
+
+def _last_index(log: DrillLog, verb: Verb) -> int:
+    return max(index for index, record in enumerate(log.actions) if record.action.verb == verb)
+
+
+def _evidence_shortfalls(log: DrillLog, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+    lost = MAX_POINTS[EVIDENCE_PART] * (1 - evidence_share(log, pins))
+    if not pins:
+        yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)
+        return
+    text = f"relevant pins: {sum(pin.relevant for pin in pins)} of {len(pins)}"
+    if not log.is_basic_script:
+        text += f" (target: {LINES_MIN} to {LINES_MAX} log lines, all relevant)"
+    yield Deduction(Reason.WEAK_EVIDENCE, lost, text, EVIDENCE_PART)
+
+
+# ---- acknowledgement and communication
+
+
+def _ack_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    points = MAX_POINTS[ACK_PART]
+    if times.acknowledge_s is None:
+        yield Deduction(Reason.NO_ACK, points, "no page was acknowledged", ACK_PART)
+    else:
+        target_s = target_times(log).ack_s
+        yield _lateness(Reason.LATE_ACK, ACK_PART, points, "acknowledged after", times.acknowledge_s, target_s)
+
+
+def _communication_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    if log.is_basic_script:
+        return
+    targets = target_times(log)
+    part = COMMUNICATION_PART
+    if times.severity_s is None:
+        yield Deduction(Reason.NO_SEVERITY, SEVERITY_POINTS, "no severity set", part)
+    else:
+        yield _lateness(
+            Reason.LATE_SEVERITY, part, SEVERITY_POINTS, "severity set after", times.severity_s, targets.severity_s
+        )
+    if times.update_s is None:
+        yield Deduction(Reason.NO_UPDATE, UPDATE_POINTS, "no status update", part)
+    else:
+        gap_s = _longest_update_gap_s(log)
+        yield _lateness(
+            Reason.LATE_UPDATE, part, UPDATE_POINTS, "no status update for", gap_s, targets.update_interval_s
+        )
+
+
+def _longest_update_gap_s(log: DrillLog) -> float:
+    """Return the longest time without an update, from the page until both the first update and the mitigation."""
+    updates = _action_times(log, Verb.UPDATE)
+    recovered_s = _recovered_at(log)
+    end_s = max(updates[0], log.duration_s if recovered_s is None else recovered_s)
+    moments = [response_start_s(log), *(at_s for at_s in updates if at_s < end_s), end_s]
+    return max(log.elapsed_s(before, after) for before, after in pairwise(moments))
