@@ -276,7 +276,8 @@ class LabDriver:
     async def _repair(self, diagnosis: DrillAction, nodes: str, index: int) -> None:
         """Simulate a repair crew: wait, then heal the lab if the diagnosis is right.
 
-        `nodes` is the trainee's detail, or "" if none is required. The result is stored in the journal's action number `index`.
+        `nodes` is the trainee's detail, or "" if none is required.
+        The result is stored in the journal's action number `index`.
         """
         await asyncio.sleep(REPAIR_DURATION_S * self._scale)
         is_right_place = not nodes or matches_detail(nodes, [" ".join(self._fault.nodes)])

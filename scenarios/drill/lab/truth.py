@@ -96,7 +96,7 @@ def _status_shows_fault(fault: LabFault, line: ObservedLine) -> bool:
 def build_lab_rubric(seed: int, level: int) -> Rubric:
     """Build the rubric of a lab drill. Besides a repair, some restarts, replacements and transfers fix the fault."""
     fault = pick_fault(seed)
-    fixes = [("repair=yes",)]
+    fixes: list[tuple[str, ...]] = [("repair=yes",)]
     if not fault.loses_quorum:  # a membership change needs a quorum
         fixes.append(tuple(f"replace={node}" for node in fault.nodes))
     if fault.kind in (HUNG_PROCESS, CRASHED_PROCESS, SLOW_LEADER):
