@@ -23,7 +23,6 @@ from cluster.core.types import NodeId
 from scenarios.drill.lab import causes
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
-from scenarios.drill.lab.observer import SERVICE
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan, shuffle_choices
 from scenarios.drill.rubric import DETAIL_LEVEL_MIN
 from scenarios.spec.diagnoses import Diagnosis
@@ -315,7 +314,6 @@ def build_spec(seed: int) -> IncidentSpec:
             reference="",
             target_detect_s=20.0,
             target_recover_s=25.0,
-            service=SERVICE,
             trigger=f"During normal operation, {fault.event}.",
             severity=_severity(fault),
             impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),
