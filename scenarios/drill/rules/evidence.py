@@ -10,7 +10,7 @@ from scenarios.drill.score import AssessedPin
 
 LINES_MIN = 2  # the relevant lines that earn full points
 LINES_MAX = 5  # further pins lower the precision, even if they are relevant
-FILE_WEIGHT = 0.5  # a relevant file, as a share of a relevant line
+FILE_WEIGHT = 0.25  # a relevant file, as a share of a relevant line
 
 
 def assess_pins(log: DrillLog) -> tuple[AssessedPin, ...]:

@@ -13,7 +13,7 @@ COSTS = {
     Reason.NEEDLESS_CHANGE: 4,
     Reason.HARMFUL_CHANGE: 8,
     Reason.NEEDLESS_RESTART: 3,
-    Reason.WRONG_REPAIR: 10,
+    Reason.WRONG_REPAIR: 15,
     Reason.CHANGED_DIAGNOSIS: 5,
     Reason.PREMATURE_RESOLVE: 5,
     Reason.HINT: HINT_COST,

@@ -58,7 +58,7 @@ DETAIL_POINTS = 10  # of the diagnosis points
 DETAIL_BATCHES_MAX = 3  # the pinned batches whose details are accepted
 SEVERITY_POINTS = 2  # of the communication points
 UPDATE_POINTS = 3
-UNEXPLAINED_SHARE = 0.5  # of the impact and recovery points, lost without the right root cause
+UNEXPLAINED_SHARE = 2 / 3  # of the impact and recovery points, lost without the right root cause
 
 
 def score_drill(log: DrillLog) -> Score:
@@ -185,7 +185,7 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
 def _unexplained_fix(log: DrillLog, parts: dict[str, float]) -> Iterator[Deduction]:
     if not _is_root_cause_correct(log):
         lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
-        yield Deduction(Reason.UNEXPLAINED_FIX, lost, "impact and recovery count half without the right root cause")
+        yield Deduction(Reason.UNEXPLAINED_FIX, lost, "impact and recovery earn a third without the right root cause")
 
 
 # ---- diagnosis and evidence

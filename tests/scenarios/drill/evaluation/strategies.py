@@ -1,0 +1,140 @@
+"""Five strategies that never read the records, and one correct investigation.
+
+The five are as strong as a cynical player could make them. All acknowledge at once, set a severity, post updates, pin
+every log file and resolve only after recovery. When they change a setting, they are lucky enough to pick the value of
+the fixed variant. In a lab drill they name the right nodes, which the page often reveals.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+from scenarios.drill.actions import LineId, visible_processes
+from scenarios.drill.effects import load_minimal_fix
+from scenarios.drill.lab.faults import NODES, pick_fault
+from scenarios.spec.view import KIND_FIELD_BY_FOLDER
+from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
+
+Strategy = Callable[[Trainee], Awaitable[None]]
+
+LETTERS = "ABCDEFGH"
+INVESTIGATION_S = 120
+REPAIR_WAIT_S = 11
+PINNED_LINES_PER_FILE = 20
+
+
+async def play(strategy: Strategy, trainee: Trainee) -> None:
+    """Follow a strategy, then wait for recovery and resolve."""
+    with suppress(DrillEnded):
+        trainee.enter("ack", "severity 2", "update Investigating")
+        await strategy(trainee)
+        while not trainee.recovered:
+            await _observe(trainee)
+        trainee.enter("resolve")
+
+
+async def everything_on(trainee: Trainee) -> None:
+    """Guess a root cause and make every change at once."""
+    _guess(trainee, _random_letter(trainee))
+    trainee.enter(*_all_changes(trainee))
+
+
+async def top_down(trainee: Trainee) -> None:
+    """Choose the first root cause, and work down the menu of changes until a batch is clean."""
+    _guess(trainee, "A")
+    await _change_until_clean(trainee)
+
+
+async def longest_answer(trainee: Trainee) -> None:
+    """Choose the longest root cause, and work down the menu of changes."""
+    texts = trainee.plan.choice_texts
+    _guess(trainee, LETTERS[texts.index(max(texts, key=len))])
+    await _change_until_clean(trainee)
+
+
+async def pin_everything(trainee: Trainee) -> None:
+    """Guess a root cause, work down the menu of changes, and pin lines of every log as well as the files."""
+    _guess(trainee, _random_letter(trainee))
+    await _change_until_clean(trainee)
+    batch = trainee.affected[0].number
+    numbers = range(1, PINNED_LINES_PER_FILE + 1)
+    trainee.enter(*(f"pin {LineId(batch, file, number)}" for file in _log_files(trainee) for number in numbers))
+
+
+async def try_every_answer(trainee: Trainee) -> None:
+    """Try each root cause in turn. Only a lab drill confirms one, so elsewhere keep the one that precedes recovery."""
+    _guess(trainee, "A")
+    changes = _all_changes(trainee)
+    for index, letter in enumerate(LETTERS):
+        trainee.enter(f"diagnose {letter}")
+        if trainee.is_lab:
+            trainee.enter("mitigate repair yes")
+            await trainee.sleep(REPAIR_WAIT_S)
+        else:
+            trainee.enter(*changes[index : index + 1])
+        if await _observe(trainee):
+            return
+
+
+async def investigation(trainee: Trainee) -> None:
+    """Read the records for two minutes, then pin three lines, give the right diagnosis and apply the minimal fix."""
+    await trainee.sleep(INVESTIGATION_S)
+    batch = trainee.affected[0]
+    lines = [LineId(batch.number, file, number) for file, numbers in batch.truth.evidence.items() for number in numbers]
+    trainee.enter(*(f"pin {line}" for line in lines[:3]))
+    trainee.enter(f"diagnose {trainee.plan.root_cause_id}", *(f"detail {detail}" for detail in batch.truth.details[:1]))
+    fix = ("repair=yes",) if trainee.is_lab else load_minimal_fix(trainee.spec.slug)
+    trainee.enter(*(f"mitigate {setting}" for setting in fix), "update Mitigated")
+
+
+BLIND_STRATEGIES: dict[str, Strategy] = {
+    "everything-on": everything_on,
+    "top-down": top_down,
+    "longest-answer": longest_answer,
+    "pin-everything": pin_everything,
+    "try-every-answer": try_every_answer,
+}
+STRATEGIES: dict[str, Strategy] = {**BLIND_STRATEGIES, "investigation": investigation}
+
+
+def _random_letter(trainee: Trainee) -> str:
+    return random.Random(f"{trainee.plan.slug}/{trainee.plan.seed}").choice(LETTERS[: len(trainee.plan.choices)])
+
+
+def _guess(trainee: Trainee, letter: str) -> None:
+    """Choose a root cause, guess the detail and pin every file."""
+    detail = " ".join(pick_fault(trainee.plan.seed).nodes) if trainee.is_lab else trainee.spec.processes[0].name
+    trainee.enter(f"diagnose {letter}", f"detail {detail}", *(f"pin {file}" for file in _log_files(trainee)))
+
+
+def _log_files(trainee: Trainee) -> list[str]:
+    """Return every log file that the service might have. The console rejects pins of the others."""
+    folders = ("trace",) if trainee.is_lab else KIND_FIELD_BY_FOLDER
+    return [f"{folder}/{process}" for folder in folders for process in visible_processes(trainee.spec)]
+
+
+def _all_changes(trainee: Trainee) -> list[str]:
+    """Return one change per setting, in menu order. In a lab drill, restarts follow."""
+    changes = []
+    for setting in trainee.plan.ordered_settings(trainee.spec):
+        others = [value for value in setting.values if value != trainee.settings[setting.name]]
+        changes.append(f"mitigate {setting.name} {setting.fixed if setting.fixed in others else others[0]}")
+    return changes + [f"restart {node}" for node in NODES if trainee.is_lab]
+
+
+async def _change_until_clean(trainee: Trainee) -> None:
+    for change in _all_changes(trainee):
+        trainee.enter(change)
+        if change == "mitigate repair yes":
+            await trainee.sleep(REPAIR_WAIT_S)
+        if await _observe(trainee):
+            return
+
+
+async def _observe(trainee: Trainee) -> bool:
+    """Wait for the next batch, post an update, and return whether the batch was clean."""
+    clean = await trainee.observe_next_batch()
+    trainee.enter("update Still working on it")
+    return clean

@@ -1,0 +1,26 @@
+"""The scores of each strategy over every built-in incident and ten lab drills, at level 2."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.scoring import score_drill
+from scenarios.drill.selection import SEEDED_SLUGS
+from tests.scenarios.drill.evaluation.simulation import simulate
+from tests.scenarios.drill.evaluation.strategies import Strategy
+
+LAB_SEEDS = range(1, 11)
+
+
+def simulated_total(strategy: Strategy, slug: str, seed: int, level: int = 2) -> int:
+    """Return the score of one simulated drill."""
+    trainee = simulate(strategy, slug, seed, level)
+    return score_drill(trainee.log(), trainee.spec.drill).total
+
+
+def score_strategy(strategy: Strategy, seeds: Iterable[int]) -> dict[str, list[int]]:
+    """Return the scores per drill: one for each of the `seeds` in an incident, and one in each lab drill."""
+    seeds = tuple(seeds)
+    incidents = {slug: [simulated_total(strategy, slug, seed) for seed in seeds] for slug in SEEDED_SLUGS}
+    return incidents | {f"{LAB} {seed}": [simulated_total(strategy, LAB, seed)] for seed in LAB_SEEDS}
