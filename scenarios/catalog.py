@@ -52,6 +52,10 @@ _RESERVED_SLUGS = ("lab",)  # identifies the lab drill
 _SPEC_CACHE_SIZE = 256
 
 
+class UnknownIncident(UsageError):
+    """A slug belongs to no built-in, named or configured incident."""
+
+
 class WorkloadModule(Protocol):
     """An incident's `play.py`: its workload, generated from the run's seed, and its metamorphic cases."""
 
@@ -145,11 +149,11 @@ def find_entry(slug: str) -> CatalogEntry:
     """Return one incident's entry. Raise `UsageError` for an unknown slug."""
     rows_by_slug = {row.slug: row for row in load_report_rows()}
     if slug not in rows_by_slug:
-        packs = {entry.row.slug: entry for entry in _scan_packs()[0]}
+        packs = {entry.row.slug: entry for entry in scan_packs()[0]}
         if slug in packs:
             return packs[slug]
         suggestion = did_you_mean(slug, [*rows_by_slug, *packs])
-        raise UsageError(f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)")
+        raise UnknownIncident(f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)")
     return _entry(
         rows_by_slug[slug], _read_files(file for file in _spec_files() if file.parent.name == _directory_name(slug))
     )
@@ -165,7 +169,7 @@ def load_specs() -> list[IncidentSpec]:
 
 def scan_specs() -> SpecScan:
     """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
-    packs, pack_errors = _scan_packs()
+    packs, pack_errors = scan_packs()
     return msgspec.structs.replace(_read_files(_spec_files()), packs=packs, pack_errors=pack_errors)
 
 
@@ -277,7 +281,7 @@ def _directory_name(slug: str) -> str:
 def _package_name(slug: str) -> str:
     folder = next((file.parent for file in _spec_files() if file.parent.name == _directory_name(slug)), None)
     if folder is None:
-        raise UsageError(f"unknown incident {slug!r} (run `faultline incidents` for a list)")
+        raise UnknownIncident(f"unknown incident {slug!r} (run `faultline incidents` for a list)")
     return f"scenarios.{folder.parent.name}.{folder.name}"
 
 
@@ -299,7 +303,7 @@ def resolve_incident(text: str) -> str:
         known = (
             slug_by_number.get(text.zfill(2))
             or match_name(text, slug_by_number.values())
-            or match_name(text, [entry.row.slug for entry in _scan_packs()[0]])
+            or match_name(text, [entry.row.slug for entry in scan_packs()[0]])
         )
         if known:
             return known
@@ -332,7 +336,7 @@ def pack_directory(slug: str) -> Path | None:
     """Return the directory of a named or configured incident, or None if the slug is built in or unknown."""
     if any(row.slug == slug for row in load_report_rows()):
         return None
-    return next((entry.pack for entry in _scan_packs()[0] if entry.row.slug == slug), None)
+    return next((entry.pack for entry in scan_packs()[0] if entry.row.slug == slug), None)
 
 
 def command_argument(slug: str) -> str:
@@ -345,7 +349,7 @@ def command_argument(slug: str) -> str:
 
 def load_pack_specs() -> list[IncidentSpec]:
     """Return the valid specs of the named and configured packs."""
-    return [entry.spec for entry in _scan_packs()[0] if entry.spec is not None]
+    return [entry.spec for entry in scan_packs()[0] if entry.spec is not None]
 
 
 def reserved_slug_error(slug: str) -> str:
@@ -366,7 +370,7 @@ def _slug_error(entry: CatalogEntry, taken: dict[str, Path]) -> str:
     return f"{display_path(entry.pack / SPEC_FILE)}: scenario.slug: {reason}" if reason else ""
 
 
-def _scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
+def scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
     """Read the specs of the named and configured packs. Return the entries by family, and the remaining errors."""
     errors = []
     directories = list(REGISTRY.named.values())
@@ -404,6 +408,7 @@ def _read_pack(directory: Path) -> CatalogEntry:
 
 
 def _load_pack(directory: Path, spec: IncidentSpec) -> Incident:
+    """Import all modules of a pack's incident, so that an error in one is reported before a run starts."""
     for module in dict.fromkeys(proc.module for proc in spec.processes):
         if module_file(directory, module) is not None or not is_builtin_module(module):
             check_process_module(directory, module)

@@ -38,6 +38,7 @@ class ProcessConfig(msgspec.Struct, frozen=True):
     key_prefix: str
     clock: str = ""  # the shared memory page of the run's clock, if the run can be frozen
     routes: dict[str, str] = {}  # process -> the socket that reaches it, if that is not its own
+    scale: float = 1.0  # the run's time scale
 
 
 class StartWorkload(msgspec.Struct, frozen=True, array_like=True, tag="go"):

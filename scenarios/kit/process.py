@@ -20,16 +20,19 @@ from collections.abc import Callable
 from functools import cached_property
 from pathlib import Path
 from random import Random
+from types import ModuleType
 from typing import Any
 
 import msgspec
 
-from cluster.core.errors import FaultlineError
+from cluster.core.errors import UsageError
 from cluster.net.connection import FramedConnection
 from cluster.processes.zygote import EXIT_CRASHED
 from cluster.workload.run_clock import loop_with_lab_clock, wall_us
 from scenarios.kit.failpoint import Failpoints
 from scenarios.kit.history import History
+from scenarios.packs.importer import directory_of
+from scenarios.packs.locations import display_path, error_location, error_summary, innermost_error
 from scenarios.process_messages import (
     PROCESS_CODEC,
     RUNNER_CODEC,
@@ -76,21 +79,26 @@ async def _run_process(start: ProcessConfig) -> None:
             connection.serve(process)
             tasks.create_task(_raise_when_run_ends(connection))
             await app.main(process)
+            if not process.is_ready and directory_of(app.__name__) is not None:
+                raise UsageError("main() returned without awaiting process.wait_for_start() or process.serve_forever()")
             process.send_to_runner(Done(start.name))
     except* _RunEnded:
         pass
     except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
         traceback.print_exception(failures)
-        print(_innermost_error_text(failures), file=sys.stderr)  # noqa: T201 - standard error is this process's log
+        print(_describe_crash(failures, app), file=sys.stderr)  # noqa: T201 - standard error is this process's log
         raise SystemExit(EXIT_CRASHED) from None
 
 
-def _innermost_error_text(failure: BaseException) -> str:
-    """Return a one-line description of the first leaf exception in `failure`."""
-    while isinstance(failure, BaseExceptionGroup):
-        failure = failure.exceptions[0]
-    text = " ".join(str(failure).split())
-    return text if isinstance(failure, FaultlineError) else f"{type(failure).__name__}: {text}"
+def _describe_crash(failure: BaseException, app: ModuleType) -> str:
+    """Describe the first leaf exception in `failure` in one line, with its location if the process is from a pack."""
+    error = innermost_error(failure)
+    pack = directory_of(app.__name__)
+    if pack is None:
+        return error_summary(error)
+    location = error_location(error, pack)
+    where = f"{display_path(location[0])}:{location[1]}" if location else display_path(Path(app.__file__ or ""))
+    return f"{where}: {error_summary(error)}"
 
 
 async def _raise_when_run_ends(connection: _Connection) -> None:
@@ -105,6 +113,7 @@ class Process:
         name: The process's name in the run.
         args: The process's arguments from the incident spec, with placeholders resolved.
         rng: A random number generator seeded for this process alone.
+        scale: The run's time scale. Multiply durations by it, except arguments that end in `_ms`.
         tasks: The task group for background tasks. An exception in any of them crashes the process.
         backends: Server URLs by backend name.
         key_prefix: The prefix for all keys and topics, which separates runs that share a server.
@@ -117,6 +126,8 @@ class Process:
         self.name = start.name
         self.args = start.args
         self.rng = Random(start.seed)
+        self.scale = start.scale
+        self.is_ready = False
         self.tasks = tasks
         self.backends = start.backends
         self.key_prefix = start.key_prefix
@@ -183,6 +194,7 @@ class Process:
 
     def report_ready(self) -> None:
         """Report to the runner that this process has finished starting."""
+        self.is_ready = True
         self.send_to_runner(Ready(self.name))
 
     async def wait_for_start(self) -> None:

@@ -110,7 +110,12 @@ class _ServerConnection(FramedConnection[Request]):
             raise ProtocolError("the server is shutting down") from error  # closes the connection
 
     async def _respond(self, call: Request) -> None:
-        status, body = await self._methods[call.method](call.args)
+        result: object = await self._methods[call.method](call.args)
+        match result:
+            case (int(status), dict(body)):
+                pass
+            case _:
+                raise TypeError(f"the handler of {call.method!r} must return (status, dict), not {result!r:.60}")
         self._in_flight -= 1
         self.send(RESPONSE_CODEC, Response(call.id, status, body))
 

@@ -10,7 +10,10 @@ import importlib
 import inspect
 import json
 import random
+import sys
+import threading
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -21,7 +24,7 @@ from cluster.core.errors import FaultlineError, UsageError
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.packs.importer import module_file, package_for
 from scenarios.packs.locations import display_path, error_location, error_summary
-from scenarios.records import OracleResult, Records, RecordsDamaged, RunParams
+from scenarios.records import OracleResult, Records, RunParams
 from scenarios.spec.model import IncidentSpec, resolve_settings
 
 WORKLOAD_MODULES = ("workload", "play")
@@ -42,6 +45,11 @@ class OracleFailed(FaultlineError):
     """The oracle of a pack raised an exception or returned an invalid result. The run's verdict is ERROR."""
 
 
+def _output_to_stderr() -> AbstractContextManager[object]:
+    """Keep a pack's `print` calls out of JSON output. Only the dashboard uses other threads, and it captures output."""
+    return redirect_stdout(sys.stderr) if threading.current_thread() is threading.main_thread() else nullcontext()
+
+
 def _code_error(error: BaseException, directory: Path, file: Path, action: str) -> PackCodeError:
     return PackCodeError(*(error_location(error, directory) or (file, 0)), f"{action}: {error_summary(error)}")
 
@@ -52,7 +60,8 @@ def import_pack_module(directory: Path, name: str) -> ModuleType:
     if file is None:
         raise PackCodeError(directory / f"{name}.py", 0, "no such file")
     try:
-        return importlib.import_module(f"{package_for(directory)}.{name}")
+        with _output_to_stderr():
+            return importlib.import_module(f"{package_for(directory)}.{name}")
     except KeyboardInterrupt:
         raise
     except BaseException as error:  # the pack's own code runs here, and may raise anything
@@ -92,8 +101,10 @@ def check_process_module(directory: Path, name: str) -> None:
 
 def is_builtin_module(name: str) -> bool:
     """Return whether `name`, such as `kit.payd`, is a process module that ships with faultline."""
-    file = module_file(Path(__file__).parents[1], name)
-    return file is not None and b"async def main(" in file.read_bytes()
+    try:
+        return callable(getattr(importlib.import_module(f"scenarios.{name}"), "main", None))
+    except (ImportError, ValueError):
+        return False
 
 
 def process_module(directory: Path, name: str) -> str:
@@ -106,7 +117,7 @@ def process_module(directory: Path, name: str) -> str:
 class PackWorkload:
     """The workload module of a pack. Without one, the workload is empty and there are no metamorphic cases."""
 
-    def __init__(self, directory: Path, spec: IncidentSpec | None) -> None:
+    def __init__(self, directory: Path, spec: IncidentSpec | None, *, check_cases: bool = True) -> None:
         self.METAMORPHIC: tuple[MetamorphicCase, ...] = ()
         self._directory = directory
         self._function: _Function | None = None
@@ -119,7 +130,7 @@ class PackWorkload:
         module = import_pack_module(directory, name)
         if is_used or "workload" in vars(module):
             self._function = _Function(module, ("workload",), ("rng",), "def")
-        self.METAMORPHIC = _metamorphic_cases(module, spec)
+        self.METAMORPHIC = _metamorphic_cases(module, spec if check_cases else None)
 
     def workload(self, rng: random.Random) -> list[dict[str, Any]]:
         """Generate the workload. Raise `PackCodeError` if the pack's function fails or its result is not JSON."""
@@ -127,7 +138,8 @@ class PackWorkload:
         if function is None:
             return []
         try:
-            items = function.call(rng)
+            with _output_to_stderr():
+                items = function.call(rng)
         except (Exception, SystemExit) as error:
             raise _code_error(error, self._directory, function.file, "workload() failed") from error
         try:
@@ -168,9 +180,8 @@ class PackOracle:
         """Check a run's records. Raise `OracleFailed` if the pack's function fails or its result is invalid."""
         function = self._function
         try:
-            result = function.call(records, params)
-        except RecordsDamaged:
-            raise
+            with _output_to_stderr():
+                result = function.call(records, params)
         except (Exception, SystemExit) as error:
             raise OracleFailed(str(_code_error(error, self._directory, function.file, "the oracle failed"))) from error
         try:

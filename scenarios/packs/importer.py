@@ -33,6 +33,11 @@ def package_for(directory: Path) -> str:
     return package
 
 
+def directory_of(module: str) -> Path | None:
+    """Return the directory of the pack that a module belongs to, or None for any other module."""
+    return _directories.get(".".join(module.split(".")[:2]))
+
+
 def module_file(directory: Path, module: str) -> Path | None:
     """Return the source file of a module of the pack, such as `services.api`, or None if there is none."""
     parts = module.split(".")

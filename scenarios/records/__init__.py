@@ -21,6 +21,8 @@ from scenarios.records.reader import (
     first_dump_ns,
 )
 
+Violation = Evidence
+
 __all__ = [
     "MANUAL_TRIGGER",
     "SIGKILL_STATUS",
@@ -32,6 +34,7 @@ __all__ = [
     "Records",
     "RecordsDamaged",
     "RunParams",
+    "Violation",
     "arrived_exactly_once",
     "classify_intents",
     "first_dump_ns",

@@ -24,6 +24,11 @@ def variant_name(variant: str) -> str:
     return "fixed" if variant == "canonical" else variant
 
 
+def format_number(number: int) -> str:
+    """Format an incident's number as two characters. An incident of a pack has the number 0, shown as a dash."""
+    return f"{number:02}" if number else "--"
+
+
 def fault_name(do: str) -> str:
     """Return the display name of a fault's stored `do` value."""
     return _FAULT_NAMES.get(do, do)

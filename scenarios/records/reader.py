@@ -93,7 +93,7 @@ class OracleResult(msgspec.Struct, frozen=True):
 
     violations: tuple[Evidence, ...]
     coverage: dict[str, bool]
-    metrics: dict[str, int | float]
+    metrics: dict[str, int | float] = {}
     fixed: dict[str, bool] = msgspec.field(default_factory=dict, name="cured")
     finished: dict[str, bool] = {}
 

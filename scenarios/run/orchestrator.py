@@ -301,6 +301,7 @@ class Orchestrator:
             key_prefix=f"faultline:{environment.records.name}:",
             routes=environment.proxies.routes(name),
             clock=self.freezer.clock,
+            scale=self._params.scale,
         )
         self._started.add(name)
         self._processes.start(name, _KIT_ENTRY, msgspec.msgpack.encode(start))

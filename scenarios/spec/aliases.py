@@ -1,34 +1,97 @@
-"""Lets an incident spec use standard terms (`fixed`, `partition`) in place of the released ones (`canonical`, `cut`).
+"""Lets an incident spec use standard terms (`setting`, `partition`) in place of the released ones (`toggle`, `cut`).
 
 Records and JSON store the released names, so the parser converts each alias to its released name before validation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
 from typing import Any, Final
 
-_SETTING_ALIASES: Final = {"fixed": "canonical", "fixes": "cures"}
-_SERVED_ALIASES: Final = {"fixed": "cured"}
+_SOURCE: Final = {"source": "of"}
+# The released path of a table, without indexes -> standard key -> released key.
+_KEY_ALIASES: Final[dict[str, dict[str, str]]] = {
+    "": {"process": "proc", "setting": "toggle", "report": "seed", "errata": "erratum"},
+    "scenario": {"run_alone": "alone", "typical_durations_s": "usual_s"},
+    "seed": {"fixes": "canonical", "references": "real_world"},
+    "proc": {"module": "app", "baseline_args": "calm"},
+    "backend.*": {"description": "use", "restart_delays_ms": "restarts_ms", "builtin_only": "own_only"},
+    "toggle": {
+        "fixed": "canonical",
+        "fixes": "cures",
+        "live": "hot",
+        "live_caveat": "late",
+        "configures_failure": "staged",
+        "unsupported": "refused",
+    },
+    "conflict": {"settings": "toggles", "reason": "why"},
+    "matrix": {"caption": "says", "metrics": "figures", "footnote": "star"},
+    "fault": {"type": "do", "trigger": "on", "duration_ms": "ms", "reason": "why"},
+    "verdict": {"rule": "bad", "min_violations": "at_least"},
+    "view.column": _SOURCE,
+    "view.column.stage": {**_SOURCE, "text": "says"},
+    "view.counter": _SOURCE,
+    "view.curve": _SOURCE,
+    "demo": {"caption": "say", "correct": "right"},
+    "demo.say": {"trigger": "on", "text": "says"},
+    "drill": {
+        "alert_descriptions": "alerts",
+        "baseline": "before",
+        "evidence_logs": "shown_by",
+        "fixing_actions": "right_actions",
+        "mitigating_actions": "relieving",
+        "harmful_actions": "harmful",
+        "key_evidence": "telltale",
+        "target_ack_s": "par_detect_s",
+        "target_detect_s": "par_detect_s",
+        "target_recover_s": "par_recover_s",
+    },
+    "drill.alert": {"expression": "is", "message": "say", "for_s": "lasting_s"},
+    "drill.impact": {"expression": "is"},
+    "drill.served": {"expression": "is", "fixed": "cured"},
+    "drill.service.metric": {"expression": "is"},
+    "drill.evidence": _SOURCE,
+    "drill.detail": _SOURCE,
+    "drill.diagnosis": {"correct": "right"},
+}
 _FAULT_TYPE_ALIASES: Final = {"partition": "cut", "latency": "slow"}
 _STANDARD_VALUES: Final = {stored: alias for alias, stored in (_FAULT_TYPE_ALIASES | {"fixed": "cured"}).items()}
+# The released path of a key -> standard value -> released value.
+_VALUE_ALIASES: Final[dict[str, dict[str, str]]] = {
+    "fault.do": _FAULT_TYPE_ALIASES,
+    "drill.before": {"fixed": "cured"},
+    "demo.say.on": {
+        f"{phase}:{alias}": f"{phase}:{stored}"
+        for phase in ("fault", "after")
+        for alias, stored in _FAULT_TYPE_ALIASES.items()
+    },
+}
+_INDEX: Final = re.compile(r"\[\d+\]")
 
 
-def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
-    """Replace the aliases in a parsed spec, in place. Return the renamed keys, for `restore_key`.
+def join_key(table: str, key: str) -> str:
+    """Return the path of a key in a table, such as `toggle[0].name`. The top-level table has the path ""."""
+    key = key if key.isprintable() else repr(key)
+    return f"{table}.{key}" if table else key
 
-    The result maps each new key path to the one in the file, such as `toggle[0].canonical` to `toggle[0].fixed`.
 
-    A table that has both names is left alone, so that validation reports the alias as an unknown key.
-    """
-    renamed = {}
-    for path, table, aliases in _tables_with_aliases(document):
-        for alias, field in aliases.items():
-            if alias in table and field not in table:
-                table[field] = table.pop(alias)
-                renamed[f"{path}.{field}"] = f"{path}.{alias}"
-    _replace_value_aliases(document)
-    return renamed
+def _aliases_of(table: str) -> dict[str, str]:
+    return _KEY_ALIASES.get(re.sub(r"\Abackend\.[^.]+", "backend.*", _INDEX.sub("", table)), {})
+
+
+def standard_key(table: str, key: str) -> str:
+    """Return the standard name of a released key in the table at the path `table`."""
+    return next((alias for alias, stored in _aliases_of(table).items() if stored == key), key)
+
+
+def released_key(table: str, key: str) -> str:
+    """Return the released name of a key in the table at the path `table`."""
+    return _aliases_of(table).get(key, key)
+
+
+def released_value(path: str, value: str) -> str:
+    """Return the released spelling of the value of the key at `path`."""
+    return _VALUE_ALIASES.get(_INDEX.sub("", path), {}).get(value, value)
 
 
 def standard_value(value: str) -> str:
@@ -37,38 +100,36 @@ def standard_value(value: str) -> str:
     return prefix + separator + _STANDARD_VALUES.get(word, word)
 
 
-def restore_key(error: str, renamed: dict[str, str]) -> str:
-    """Rewrite the key at the start of a validation error to the name that the file uses."""
-    key, separator, message = error.partition(":")
-    path = key.rpartition("[")[0] if key.endswith("]") else key
-    return renamed.get(path, path) + key[len(path) :] + separator + message
+def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
+    """Replace the aliases in a parsed spec, in place. Return the file's name for each key, by its released path.
+
+    A table that has both names is left alone, so that validation reports it.
+    """
+    spellings: dict[str, str] = {}
+    _rename_keys(document, "", spellings)
+    return spellings
 
 
-def _replace_value_aliases(document: dict[str, Any]) -> None:
-    drill = document.get("drill")
-    if isinstance(drill, dict) and drill.get("before") == "fixed":
-        drill["before"] = "cured"
-    for alias, fault_type in _FAULT_TYPE_ALIASES.items():
-        for fault in _tables(document, "fault"):
-            if fault.get("do") == alias:
-                fault["do"] = fault_type
-        for caption in _tables(document.get("demo"), "say"):
-            for phase in ("fault", "after"):
-                if caption.get("on") == f"{phase}:{alias}":
-                    caption["on"] = f"{phase}:{fault_type}"
+def _rename_keys(value: object, path: str, spellings: dict[str, str]) -> None:
+    if isinstance(value, list):
+        for index, item in enumerate(value):
+            _rename_keys(item, f"{path}[{index}]", spellings)
+    elif isinstance(value, dict):
+        for written in list(value):
+            key = written if released_key(path, written) in value else released_key(path, written)
+            item = value.pop(written)
+            key_path = join_key(path, key)
+            value[key] = released_value(key_path, item) if isinstance(item, str) else item
+            spellings[key_path] = join_key("", written)
+            _rename_keys(item, key_path, spellings)
 
 
-def _tables(parent: object, key: str) -> list[dict[str, Any]]:
-    """Return the tables of an array, ignoring values of the wrong type, which validation reports later."""
-    array = parent.get(key) if isinstance(parent, dict) else None
-    return [table for table in array if isinstance(table, dict)] if isinstance(array, list) else []
-
-
-def _tables_with_aliases(document: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], dict[str, str]]]:
-    settings = document.get("toggle")
-    for index, setting in enumerate(settings if isinstance(settings, list) else ()):
-        if isinstance(setting, dict):
-            yield f"toggle[{index}]", setting, _SETTING_ALIASES
-    drill = document.get("drill")
-    if isinstance(drill, dict) and isinstance(drill.get("served"), dict):
-        yield "drill.served", drill["served"], _SERVED_ALIASES
+def restore_key(path: str, spellings: dict[str, str]) -> str:
+    """Rewrite a released key path with the names that the file uses. A key that it lacks gets its standard name."""
+    table = ""
+    written = []
+    for part in path.split("."):
+        key, bracket, index = part.partition("[")
+        written.append(spellings.get(join_key(table, key), standard_key(table, key)) + bracket + index)
+        table = join_key(table, part)
+    return ".".join(written)

@@ -43,7 +43,7 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             external etcd, a run that uses one is rejected.
     """
 
-    use: str
+    use: str = ""
     kind: Literal["redis", "etcd", "mqtt", "ringstore"] = "redis"
     count: int = 1
     when: str = ""
@@ -93,6 +93,14 @@ def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
     for name, backend in backends.items():
         if not 1 <= backend.count <= COUNT_MAX:
             yield f"backend.{name}.count: expected 1 to {COUNT_MAX}, not {backend.count}"
+
+
+def with_valid_server_counts(backends: Mapping[str, Backend]) -> dict[str, Backend]:
+    """Limit each `count` to its valid range, so that validation can continue."""
+    return {
+        name: msgspec.structs.replace(backend, count=min(max(1, backend.count), COUNT_MAX))
+        for name, backend in backends.items()
+    }
 
 
 def backend_errors(

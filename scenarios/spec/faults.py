@@ -18,7 +18,6 @@ from typing import Literal, get_args
 
 import msgspec
 
-from cluster.commands.words import did_you_mean
 from scenarios.spec.aliases import standard_value
 from scenarios.spec.links import (
     Link,
@@ -28,7 +27,7 @@ from scenarios.spec.links import (
     parse_one_way_link,
     plan_proxies,
 )
-from scenarios.spec.parts import DurationSpec, SpecTable, duration_errors, find_trigger, unknown_setting_error
+from scenarios.spec.parts import DurationSpec, SpecTable, choices, duration_errors, find_trigger, unknown_setting_error
 
 FaultType = Literal[
     # Process faults.
@@ -179,10 +178,10 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         if duration is not None:
             yield from duration_errors(f"{key}.{name}", duration, known.setting_names)
     if fault.do == "skew" and fault.target not in known.processes:
-        yield f"{key}.target: the target of a skew fault must be a [[proc]] of this spec, not {fault.target!r}"
+        yield f"{key}.target: the target of a skew fault must be a process of this spec, not {fault.target!r}"
     elif fault.in_turn:
         if fault.target not in known.numbered or not fault.on.startswith("trace:"):
-            yield (f"{key}.in_turn: `target` must be a [[proc]] with a `count`, and `on` must be 'trace:EVENT@PROCESS'")
+            yield f"{key}.in_turn: requires a target process with a `count`, and a trigger 'trace:EVENT@PROCESS'"
     elif fault.do in LINK_FAULTS:
         yield from _link_errors(f"{key}.target", fault, known)
     elif (unknown := _unknown_target(fault.target, known)) is not None:
@@ -196,16 +195,24 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
 
 def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     trigger = find_trigger(fault.on)
+    at_failpoint = trigger is not None and trigger.kind == "failpoint"
+    # An unknown target has its own error.
+    is_process_fault = fault.do in FAILPOINT_FAULTS and _unknown_target(fault.target, known) is None
     if bool(fault.on) == (fault.at_ms is not None):
-        yield f"{key}: set either the `on` key or the `at_ms` key, but not both"
-    elif fault.on and (trigger is None or trigger.process not in known.processes):
+        yield f"{key}: set either the `trigger` key or the `at_ms` key, but not both"
+    elif trigger is not None and trigger.process not in known.processes:
+        yield f"{key}.on: unknown process {trigger.process!r}{choices(trigger.process, known.processes)}"
+    elif fault.on and trigger is None:
         yield (
             f"{key}.on: invalid trigger {fault.on!r}; expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS', "
             "where PROCESS is a process in this spec"
         )
-    at_failpoint = trigger is not None and trigger.kind == "failpoint"
-    if trigger is not None and at_failpoint and fault.do in FAILPOINT_FAULTS and trigger.process != fault.target:
+    elif trigger is not None and at_failpoint and is_process_fault and trigger.process != fault.target:
         yield f"{key}.target: expected {trigger.process!r}, the process that contains the failpoint"
+    yield from _trigger_option_errors(key, fault, at_failpoint=at_failpoint)
+
+
+def _trigger_option_errors(key: str, fault: Fault, *, at_failpoint: bool) -> Iterator[str]:
     if at_failpoint and fault.do not in FAILPOINT_FAULTS:
         yield (
             f"{key}.on: a failpoint cannot trigger {standard_value(fault.do)!r} faults; "
@@ -275,7 +282,7 @@ def _unknown_target(target: str, known: SpecNames) -> str | None:
     name, dot, _ = target.partition(".")
     if name in known.groups or (name in known.names and not dot):
         return None
-    return f"unknown process {target!r}{did_you_mean(name, (*known.names, *known.groups))}"
+    return f"unknown process {target!r}{choices(name, (*known.names, *known.groups))}"
 
 
 assert set(_FIELDS_BY_TYPE) == set(get_args(FaultType))

@@ -45,7 +45,7 @@ def matrix_errors(matrix: MatrixSpec, allowed_values: Mapping[str, tuple[str, ..
     if not {matrix.rows, matrix.columns} <= allowed_values.keys() or matrix.rows == matrix.columns:
         yield (
             "matrix: `rows` and `columns` must name two different settings in this spec, "
-            f"not {matrix.rows!r} and {matrix.columns!r}"
+            f"not {matrix.rows!r} and {matrix.columns!r}; valid values: {', '.join(allowed_values)}"
         )
         return
     named = [(matrix.rows, row) for row in matrix.starred]

@@ -14,17 +14,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from itertools import islice
-from typing import Literal
+from typing import Any, Literal
 
 import msgspec
 
-from cluster.commands.normalization import ON_OFF_WORDS, match_name, match_value
+from cluster.commands.normalization import match_name, match_value
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
 from cluster.text.plaintext import look_alike_hint
-from scenarios.spec.aliases import apply_aliases, restore_key, standard_value
+from scenarios.spec.aliases import apply_aliases, restore_key
 from scenarios.spec.backends import (
     BUILTIN_CLUSTERS,
     Backend,
@@ -32,27 +33,42 @@ from scenarios.spec.backends import (
     replicas,
     server_count_errors,
     server_names,
+    with_valid_server_counts,
 )
 from scenarios.spec.demo import DemoSpec, demo_errors
 from scenarios.spec.drill import DrillSpec, drill_errors
 from scenarios.spec.faults import Fault, SpecNames, fault_errors, split_by_target
 from scenarios.spec.links import Link
 from scenarios.spec.matrix import MatrixSpec, matrix_errors
-from scenarios.spec.numbers import number_errors
-from scenarios.spec.parts import SpecTable, duplicate_errors, duration_errors, unknown_setting_error
-from scenarios.spec.positions import allowed_values, line_of
-from scenarios.spec.processes import ProcessSpec, numbered_processes, proc_errors, process_count_errors
+from scenarios.spec.numbers import number_errors, without_invalid_numbers
+from scenarios.spec.parts import (
+    SLUG_LENGTH_MAX,
+    SpecTable,
+    choices,
+    duplicate_errors,
+    duration_errors,
+    unknown_setting_error,
+)
+from scenarios.spec.positions import line_by_key, nearest_line
+from scenarios.spec.processes import (
+    ProcessSpec,
+    numbered_processes,
+    proc_errors,
+    process_count_errors,
+    with_valid_counts,
+)
+from scenarios.spec.schema import SchemaCheck
 from scenarios.spec.view import View, Window, view_errors
 
 Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of the fixed variant
 Mechanism = str
 CUSTOM_FAMILY = "Custom incidents"
-_ERRORS_SHOWN_MAX = 100
+ERRORS_SHOWN_MAX = 100
 BUILTIN_CLUSTER_KINDS = tuple(
     BUILTIN_CLUSTERS
 )  # backend kinds that run as a built-in cluster, unless external servers are given
-_NOT_ONE_OF = re.compile(r"Invalid enum value '(.*)'\Z")
-_BOOLEAN_VALUE_PAIRS = ({"off", "on"}, {"no", "yes"})
+_TABLE_REFERENCE = re.compile(r"\b(?:proc|toggle)\[\d+\]")
+_SETTING_NAME = re.compile(r"[^\s=]+\Z")
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
 
@@ -108,10 +124,11 @@ class OriginalReport(SpecTable, frozen=True):
     real_world: tuple[str, ...] = ()
 
 
-class SettingSpec(SpecTable, frozen=True):
+class SettingSpec(SpecTable, frozen=True, kw_only=True):
     """A `[[toggle]]` table: one setting, with its values in the `broken` and `fixed` variants.
 
     Attributes:
+        values: The allowed values. By default, these are the broken and the fixed value.
         is_live: Whether it can be changed during a run (`set NAME VALUE`). Processes must then call
             `process.setting(name)` on each use. A setting that is passed as an argument (`args = { x = "$name" }`) is
             read once, so it cannot be live.
@@ -125,7 +142,7 @@ class SettingSpec(SpecTable, frozen=True):
     """
 
     name: str
-    values: tuple[str, ...]
+    values: tuple[str, ...] = ()
     broken: str
     fixed: str = msgspec.field(name="canonical")
     help: str = ""
@@ -194,12 +211,16 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
     view: View = View()
     window: Window | None = None
     errata: tuple[str, ...] = msgspec.field(default=(), name="erratum")
-    drill: DrillSpec
+    drill: DrillSpec = DrillSpec()
     demo: DemoSpec | None = None
 
     @property
     def slug(self) -> str:
         return self.scenario.slug
+
+    @property
+    def has_drill(self) -> bool:
+        return self.drill != DrillSpec()
 
     def variant_settings(self, variant: str) -> dict[str, str]:
         """Return the value of each setting in a variant, "broken" or "canonical"."""
@@ -214,35 +235,97 @@ class IncidentSpec(SpecTable, frozen=True, kw_only=True):
 # ---- parsing and validation
 
 
+class Problem(msgspec.Struct, frozen=True):
+    """One validation error. `line` is 0 if it concerns the whole file, and `key` is the path of a spec key, or ""."""
+
+    file: str
+    line: int
+    key: str
+    message: str
+
+    def __str__(self) -> str:
+        location = f"{self.file}:{self.line}" if self.line else self.file
+        return ": ".join(filter(None, (location, self.key, self.message)))
+
+
+class SpecCheck(msgspec.Struct, frozen=True):
+    """The result of validating a spec.
+
+    Attributes:
+        spec: The spec as written, with invalid values replaced; None if the text is not TOML.
+        spellings: The file's name for each key, by its released path.
+        line_numbers: The line of each key, by its path in the file.
+    """
+
+    file: str
+    spec: IncidentSpec | None
+    problems: tuple[Problem, ...]
+    spellings: dict[str, str] = {}
+    line_numbers: dict[str, int] = {}
+
+    def locate(self, error: str) -> Problem:
+        """Add the file and line to an error that starts with the released path of its key."""
+        path, _, message = error.partition(": ")
+        key = restore_key(path, self.spellings)
+        message = _TABLE_REFERENCE.sub(lambda table: restore_key(table[0], self.spellings), message)
+        return Problem(self.file, nearest_line(key, self.line_numbers), key, " ".join(message.splitlines()))
+
+
 def parse_spec(text: str, file: str) -> IncidentSpec:
-    """Parse and validate a spec. Raise `UsageError` with all errors that one pass can find, one per line."""
+    """Parse and validate a spec. Raise `UsageError` with all errors, one per line."""
+    checked = check_spec(text, file)
+    spec = checked.spec
+    if spec is None or checked.problems:
+        raise UsageError("\n".join(map(str, checked.problems)))
+    return msgspec.structs.replace(
+        spec,
+        scenario=msgspec.structs.replace(spec.scenario, title=spec.scenario.title or spec.slug),
+        drill=spec.drill.completed() if spec.has_drill else spec.drill,
+        processes=numbered_processes(spec.processes),
+        faults=split_by_target(spec.faults, _numbered(spec)),
+    )
+
+
+def check_spec(text: str, file: str) -> SpecCheck:
+    """Find all errors of a spec: unknown and missing keys, wrong types, invalid values and broken references."""
     try:
         document = parse_toml(text)
     except DocumentError as error:
-        raise UsageError(f"{error.location(file)}: {error.reason}{_syntax_hint(error, text)}") from None
-    if errors := list(number_errors(document)):
-        raise _spec_error(errors, text, file)
-    renamed = apply_aliases(document)
-    try:
-        spec = msgspec.convert(document, IncidentSpec)
-    except msgspec.ValidationError as error:
-        raise _spec_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
-    # The counts come first: every other check builds a name for each process and server.
-    count_errors = [*process_count_errors(spec.processes), *server_count_errors(spec.backends)]
-    if errors := count_errors or list(islice(_validation_errors(spec), _ERRORS_SHOWN_MAX)):
-        raise _spec_error([restore_key(error, renamed) for error in errors], text, file)
-    scenario = msgspec.structs.replace(spec.scenario, title=spec.scenario.title or spec.slug)
-    spec = msgspec.structs.replace(spec, scenario=scenario, drill=spec.drill.completed())
-    return msgspec.structs.replace(
-        spec, processes=numbered_processes(spec.processes), faults=split_by_target(spec.faults, _numbered(spec))
-    )
+        return SpecCheck(file, None, (Problem(file, error.line, "", error.reason + _syntax_hint(error, text)),))
+    spellings = apply_aliases(document)
+    errors = list(islice(number_errors(document), ERRORS_SHOWN_MAX))
+    spec = None
+    if not errors:
+        with suppress(msgspec.ValidationError):  # the fast path for a valid spec
+            spec = _with_default_values(msgspec.convert(document, IncidentSpec))
+    if spec is not None:
+        errors = list(islice(_validation_errors(spec), ERRORS_SHOWN_MAX))
+    else:
+        spec, errors = _repair_and_validate(document, errors)
+    checked = SpecCheck(file, spec, (), spellings, line_by_key(text) if errors else {})
+    problems = sorted(dict.fromkeys(map(checked.locate, errors)), key=lambda problem: problem.line)
+    return msgspec.structs.replace(checked, problems=tuple(problems[:ERRORS_SHOWN_MAX]))
 
 
-def _spec_error(errors: Iterable[str], text: str, file: str) -> UsageError:
-    """Combine errors, each starting with its key, into one exception that gives the file and line of each."""
-    return UsageError(
-        "\n".join(f"{file}:{line_of(error, text)}: {error}" for error in islice(errors, _ERRORS_SHOWN_MAX))
+def _repair_and_validate(document: dict[str, Any], errors: list[str]) -> tuple[IncidentSpec, list[str]]:
+    """Add a document's type errors to `errors`, and then the errors that remain when those are repaired."""
+    schema = SchemaCheck(without_invalid_numbers(document), IncidentSpec, ERRORS_SHOWN_MAX)
+    spec = _with_default_values(msgspec.convert(schema.repaired, IncidentSpec))
+    reported = {error.partition(": ")[0] for error in errors}
+    for error in islice(_validation_errors(spec), ERRORS_SHOWN_MAX):
+        path = error.partition(": ")[0]
+        if path not in reported and not schema.is_side_effect(path):
+            errors.append(error)
+    return spec, [*schema.errors, *errors]
+
+
+def _with_default_values(spec: IncidentSpec) -> IncidentSpec:
+    """Give each setting that lists no values its broken and fixed values."""
+    settings = tuple(
+        msgspec.structs.replace(setting, values=setting.values or tuple(dict.fromkeys((setting.broken, setting.fixed))))
+        for setting in spec.settings
     )
+    return msgspec.structs.replace(spec, settings=settings)
 
 
 def _syntax_hint(error: DocumentError, text: str) -> str:
@@ -251,20 +334,6 @@ def _syntax_hint(error: DocumentError, text: str) -> str:
         return ""
     column = f" (column {error.column})" if error.column else ""
     return column + look_alike_hint(text.split("\n")[error.line - 1])
-
-
-def _error_with_key_first(error: str) -> str:
-    """Move the key to the front of a msgspec error such as "Expected `int`, got `str` - at `$.toggle[0].name`"."""
-    what, _, at = error.partition(" - at `$")
-    key = at.removesuffix("`").removeprefix(".")
-    value = _NOT_ONE_OF.match(what)
-    known = [*map(standard_value, allowed_values(IncidentSpec, key))] if value is not None else []
-    suggestion = (
-        f": expected one of {', '.join(known)}{did_you_mean(value[1].lower(), known)}"
-        if value is not None and known
-        else ""
-    )
-    return f"{key or 'the file'}: {what[0].lower()}{what[1:]}{suggestion}"
 
 
 def _time_errors(info: ScenarioInfo) -> Iterator[str]:
@@ -279,16 +348,27 @@ def _time_errors(info: ScenarioInfo) -> Iterator[str]:
         yield f"scenario.core_share: expected 0 to 1, not {info.core_share:g}"
 
 
+def _verdict_errors(verdict: VerdictRule) -> Iterator[str]:
+    if verdict.min_violations < 1:
+        yield f"verdict.at_least: expected 1 or more, not {verdict.min_violations}"
+    if verdict.max_violations < 0:
+        yield f"verdict.max_violations: expected 0 or more, not {verdict.max_violations}"
+
+
 def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     """Yield the validation errors that the types alone cannot catch, each starting with its key."""
-    if not _SLUG.match(spec.slug):
+    # The counts come first: every other check builds a name for each process and server.
+    yield from process_count_errors(spec.processes)
+    yield from server_count_errors(spec.backends)
+    spec = msgspec.structs.replace(
+        spec, processes=with_valid_counts(spec.processes), backends=with_valid_server_counts(spec.backends)
+    )
+    if len(spec.slug) > SLUG_LENGTH_MAX:
+        yield f"scenario.slug: expected at most {SLUG_LENGTH_MAX} characters, not {len(spec.slug)}"
+    elif not _SLUG.match(spec.slug):
         yield f"scenario.slug: invalid slug {spec.slug!r}; expected lowercase letters, digits and single hyphens"
     yield from _time_errors(spec.scenario)
-    if spec.verdict.min_violations < 1 or spec.verdict.max_violations < 0:
-        yield (
-            f"verdict: `at_least` must be 1 or more (got {spec.verdict.min_violations}), "
-            f"and `max_violations` must be 0 or more (got {spec.verdict.max_violations})"
-        )
+    yield from _verdict_errors(spec.verdict)
     yield from duplicate_errors("toggle", (setting.name for setting in spec.settings))
     for i, setting in enumerate(spec.settings):
         yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.report)
@@ -306,7 +386,8 @@ def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     yield from duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.links))
     servers = tuple(server for name, backend in spec.backends.items() for server in server_names(name, backend))
     yield from view_errors(spec.view, spec.window, (*processes, *servers))
-    yield from drill_errors(spec.drill, (*processes, *servers))
+    if spec.has_drill:
+        yield from drill_errors(spec.drill, (*processes, *servers), spec.assignments)
     if spec.demo is not None:
         yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
     known = _known_names(spec)
@@ -333,9 +414,8 @@ def _numbered(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
 
 
 def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport) -> Iterator[str]:
-    boolean_values = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
-    if len(boolean_values) == 2 and boolean_values not in _BOOLEAN_VALUE_PAIRS:
-        yield f"{key}.values: a boolean setting must use 'off' and 'on', not {' and '.join(sorted(boolean_values))}"
+    if not _SETTING_NAME.match(setting.name):
+        yield f"{key}.name: invalid name {setting.name!r}; expected one word without '='"
     for variant in ("broken", "canonical"):
         if setting.value_in(variant) not in setting.values:
             yield f"{key}.{variant}: {setting.value_in(variant)!r} is not one of {', '.join(setting.values)}"
@@ -348,7 +428,7 @@ def _setting_spec_errors(key: str, setting: SettingSpec, report: OriginalReport)
     ):
         for text in texts:
             if text not in known:
-                yield f"{key}.{field}: {text!r} is not listed in [seed]{did_you_mean(text, known)}"
+                yield f"{key}.{field}: {text!r} is not listed in the original report{did_you_mean(text, known)}"
 
 
 def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
@@ -369,14 +449,14 @@ def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection
         yield unknown_setting_error(f"{key}.when", link.when, spec.assignments)
     followers = {server for name, backend in spec.backends.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
-        yield f"{key}.src: unknown process {link.src!r}{did_you_mean(link.src, processes)}"
+        yield f"{key}.src: unknown process {link.src!r}{choices(link.src, processes)}"
     known = (
         *processes,
         *spec.backends,
         *(server for name, backend in spec.backends.items() for server in server_names(name, backend)),
     )
     if link.dst == link.src or link.dst not in known:
-        suggestion = did_you_mean(link.dst, known)
+        suggestion = choices(link.dst, [name for name in known if name != link.src])
         yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{suggestion}"
     for name in ("delay_ms", "jitter_ms"):
         yield from duration_errors(f"{key}.{name}", getattr(link, name), spec.variant_settings("broken"))

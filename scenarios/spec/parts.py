@@ -19,8 +19,9 @@ from cluster.commands.words import did_you_mean
 # A name is part of a Unix socket's path, which holds about a hundred bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
 SLUG_LENGTH_MAX = 100  # a slug is part of file names
-_TRIGGER = re.compile(r"(failpoint|trace):([a-z][a-z_.]*)@([a-z0-9]+)\Z")
-_PRODUCT = re.compile(r"([a-z_]+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
+_CHOICES_SHOWN_MAX = 20
+_TRIGGER = re.compile(r"(failpoint|trace):([A-Za-z][\w.-]*)@([a-z0-9]+)\Z")
+_PRODUCT = re.compile(r"(\w+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
 
 DurationSpec = str | float  # a duration in milliseconds; see the module docstring
@@ -57,9 +58,16 @@ def parse_trigger(text: str) -> Trigger:
     return trigger
 
 
+def choices(text: str, known: Collection[str]) -> str:
+    """Format the end of an error about an unknown name: the closest match, and the valid names."""
+    names = sorted(set(known))
+    more = f" and {len(names) - _CHOICES_SHOWN_MAX} more" if len(names) > _CHOICES_SHOWN_MAX else ""
+    return f"{did_you_mean(text, names)}; valid values: {', '.join(names[:_CHOICES_SHOWN_MAX]) or 'none'}{more}"
+
+
 def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:
     """Format the error for a `SETTING=VALUE` at `key` that is not among `known`."""
-    return f"{key}: unknown setting or value in {setting!r}{did_you_mean(setting, known)}"
+    return f"{key}: unknown setting or value in {setting!r}{choices(setting, known)}"
 
 
 def duration_errors(key: str, duration: DurationSpec, settings: Container[str]) -> Iterator[str]:

@@ -8,9 +8,8 @@ from typing import Any
 
 import msgspec
 
-from cluster.commands.words import did_you_mean
 from scenarios.spec.links import PROXY_PREFIX
-from scenarios.spec.parts import NAME, SpecTable, find_trigger, unknown_setting_error
+from scenarios.spec.parts import NAME, SpecTable, choices, find_trigger, unknown_setting_error
 
 COUNT_MAX = 64
 _PROXY = re.compile(rf"{PROXY_PREFIX}\d+\Z")
@@ -20,7 +19,7 @@ class ProcessSpec(SpecTable, frozen=True):
     """One process, or a group of identical ones.
 
     Attributes:
-        app: The module that the process runs, relative to `scenarios`.
+        app: The module that the process runs, in a pack or relative to `scenarios`.
         count: Start this many numbered copies: `n` with 50 gives `n1` to `n50`. 0 starts one, without a number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends
             in `_ms` are multiplied by the time scale.
@@ -77,6 +76,11 @@ def process_count_errors(procs: Iterable[ProcessSpec]) -> Iterator[str]:
             yield f"proc[{i}].count: expected at most {COUNT_MAX}, not {proc.count}"
 
 
+def with_valid_counts(procs: Iterable[ProcessSpec]) -> tuple[ProcessSpec, ...]:
+    """Limit each `count` to its valid range, so that validation can continue."""
+    return tuple(msgspec.structs.replace(proc, count=min(max(0, proc.count), COUNT_MAX)) for proc in procs)
+
+
 def proc_errors(
     procs: tuple[ProcessSpec, ...],
     allowed_values: Mapping[str, tuple[str, ...]],
@@ -122,18 +126,30 @@ def proc_errors(
             )
 
 
+def _is_number(value: Any) -> bool:
+    try:
+        float(value)
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
 def _argument_errors(
     key: str, proc: ProcessSpec, settings: Mapping[str, Any], live_settings: Container[str]
 ) -> Iterator[str]:
     for name, value in proc.args.items():
-        if not isinstance(value, str) or not value.startswith("$"):
+        is_reference = isinstance(value, str) and value.startswith("$")
+        if name.endswith("_ms") and not all(map(_is_number, settings.get(value[1:], ()) if is_reference else [value])):
+            yield f"{key}.args.{name}: expected milliseconds, because the key ends in _ms, not {value!r}"
+        if not is_reference:
             continue
         if value[1:] not in settings and value != "$workload":
-            yield f"{key}.args.{name}: {value!r} is neither $workload nor a setting{did_you_mean(value[1:], settings)}"
+            valid = choices(value, ["$workload", *(f"${setting}" for setting in settings)])
+            yield f"{key}.args.{name}: {value!r} is neither $workload nor a setting{valid}"
         if value[1:] in live_settings:
             yield (
                 f"{key}.args.{name}: {value[1:]} is a live setting, but arguments are read only at startup; "
                 "read it with process.setting() instead"
             )
     for name in proc.baseline_args.keys() - proc.args.keys():
-        yield f"{key}.calm.{name}: cannot override a key that is not in `args`{did_you_mean(name, proc.args)}"
+        yield f"{key}.calm.{name}: cannot override a key that is not in `args`{choices(name, proc.args)}"

@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # the dashboard imports this module before its first frame, a
     from scenarios.spec.model import IncidentSpec
 
 HARMFUL_MAX = 2
+_LETTERS = "abcdefgh"
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -53,15 +54,16 @@ class Questions(msgspec.Struct, frozen=True):
 
 def letter_of(index: int) -> str:
     """Return an option's letter. It is lowercase because users may press it, and `A` restarts the incident."""
-    return "abcdefgh"[index]
+    return _LETTERS[index]
 
 
 def build_questions(spec: IncidentSpec) -> Questions:
     """Build the questions. The fixes are the right one, at most one partial mitigation, and a few harmful actions."""
     drill = spec.drill
-    causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in drill.diagnoses)
+    diagnoses = sorted(drill.diagnoses, key=lambda diagnosis: not diagnosis.right)[: len(_LETTERS)]
+    causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in diagnoses)
     fixes = (
-        _answer(drill.fixing_actions[0], right=True),
+        _answer(next(iter(drill.fixing_actions), "") or _describe_fixed_variant(spec), right=True),
         *(_answer(text, right=False) for text in (*drill.mitigating_actions[:1], *drill.harmful_actions[:HARMFUL_MAX])),
     )
     questions = Questions(
@@ -76,6 +78,11 @@ def build_questions(spec: IncidentSpec) -> Questions:
     return msgspec.structs.replace(
         questions, headline=spec.demo.headline, outcome_question=spec.demo.question, outcomes=_ordered_by_hash(outcomes)
     )
+
+
+def _describe_fixed_variant(spec: IncidentSpec) -> str:
+    changes = [f"{setting.name}={setting.fixed}" for setting in spec.settings if setting.fixed != setting.broken]
+    return f"Set {', '.join(changes)}"
 
 
 def _answer(entry: str, *, right: bool) -> Answer:

@@ -57,11 +57,12 @@ from typing import Any
 import msgspec
 
 from cluster.commands.words import did_you_mean
+from scenarios.spec.parts import choices
 
-_SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([A-Za-z_.-]+)\Z")
+_SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([\w.-]+)\Z")
 COMPARISON = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
-_FIELD = re.compile(r"\{([a-z_]+)\}")
-_SHOW = re.compile(r"count\Z|(sum|newest|each|words) ([a-z_]+)\Z|repeats( [a-z_]+)+\Z|[a-z_]+\Z")
+_FIELD = re.compile(r"\{(\w+)\}")
+_SHOW = re.compile(r"count\Z|(sum|newest|each|words) (\w+)\Z|repeats( \w+)+\Z|\w+\Z")
 _SOURCE_SYNTAX = (
     "expected FOLDER:KIND or FOLDER/PROCESS:KIND, where FOLDER is ledger, history or trace, and PROCESS is in this spec"
 )
@@ -324,7 +325,7 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
         yield from _curve_errors(f"view.curve[{i}]", curve, processes)
     if window is not None:
         if window.process not in processes:
-            yield f"window.process: unknown process {window.process!r}"
+            yield f"window.process: unknown process {window.process!r}{choices(window.process, processes)}"
         for name in ("opens", "closes"):
             yield from source_errors(f"window.{name}", getattr(window, name), processes)
 
@@ -354,7 +355,7 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
 
 def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_row_field: bool) -> Iterator[str]:
     if bool(column.of) == bool(column.stage):
-        yield f"{key}: set either the `of` key or the `stage` key, but not both"
+        yield f"{key}: set either the `source` key or the `stage` key, but not both"
     for i, part in enumerate(parts(column)):
         yield from source_errors(f"{key}.stage[{i}].of" if column.stage else f"{key}.of", part.of, processes)
     for source in column.until:
@@ -388,5 +389,7 @@ def _same_as_errors(key: str, column: Column, columns: tuple[Column, ...]) -> It
 def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
     """Yield an error if `text` is not a valid record source, or names a process that is not in `processes`."""
     match = _SOURCE.match(text)
-    if match is None or (match[2] and match[2] not in processes):
+    if match is None:
         yield f"{key}: invalid record source {text!r}; {_SOURCE_SYNTAX}"
+    elif match[2] and match[2] not in processes:
+        yield f"{key}: invalid record source {text!r}: unknown process {match[2]!r}{choices(match[2], processes)}"

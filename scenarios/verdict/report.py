@@ -18,13 +18,14 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
+from cluster.text.plaintext import mask_controls
 from scenarios import catalog
 from scenarios.catalog import CatalogEntry
 from scenarios.faults.log import comparable_log
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.original_reports import ReportRow
 from scenarios.records import Records
-from scenarios.records.outcome import Outcome, fault_name, variant_name
+from scenarios.records.outcome import Outcome, fault_name, format_number, variant_name
 from scenarios.spec.faults import Fault
 from scenarios.spec.model import IncidentSpec, OriginalReport
 from scenarios.spec.parts import DurationSpec
@@ -130,7 +131,7 @@ def format_run(outcome: Outcome) -> str:
     if outcome.metrics:
         lines.append(f"  metrics: {'  '.join(f'{name} {value:g}' for name, value in outcome.metrics.items())}")
     lines.append(f"  records: {outcome.run_dir}")
-    return "\n".join(lines)
+    return _masked("\n".join(lines))
 
 
 def format_pair(pair: Pair) -> str:
@@ -165,8 +166,11 @@ def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Map
         if row.family != family:
             family = row.family
             lines.append(family)
-        lines.append(f"  {row.n:02} {row.slug:<26} {row.mechanism:<12} {_format_latest(entry, last.get(row.slug, {}))}")
+        latest_verdicts = _format_latest(entry, last.get(row.slug, {}))
+        lines.append(f"  {format_number(row.n)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
         lines.append(f"     {entry.title}")
+        if entry.pack is not None and not entry.error:
+            lines.append(f"     {entry.pack}")
         if entry.error:
             lines.append(f"     ! {entry.error}")
         lines += [
@@ -174,7 +178,7 @@ def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Map
             for variant, latest in last.get(row.slug, {}).items()
             if latest.error
         ]
-    return "\n".join(lines)
+    return _masked("\n".join(lines))
 
 
 def _format_latest(entry: CatalogEntry, last: Mapping[str, LatestVerdict]) -> str:
@@ -201,36 +205,49 @@ def format_report_row(row: ReportRow) -> str:
 
 
 def _report_lines(report: OriginalReport) -> tuple[str, ...]:
-    return tuple(f"{name.capitalize()}: {getattr(report, name)}" for name in ("situation", "task", "action", "result"))
+    parts = {"Situation": report.situation, "Task": report.task, "Action": report.action, "Result": report.result}
+    return tuple(f"{label}: {text}" for label, text in parts.items() if text)
 
 
 def _format_report(report: OriginalReport) -> list[str]:
-    lines = ["Original report", *map(_paragraph, _report_lines(report))]
+    lines = _titled("Original report", map(_paragraph, _report_lines(report)))
     for title, points in (
         ("Failure patterns", report.patterns),
         ("Recommended fix", report.fixes),
         ("Related reading", report.real_world),
     ):
-        lines += [title, *(f"  - {point}" for point in points)]
+        lines += _titled(title, (f"  - {point}" for point in points))
     return lines
+
+
+def _titled(title: str, lines: Iterable[str]) -> list[str]:
+    """Return the title and the lines, or nothing if there are no lines."""
+    body = [line for line in lines if line.strip()]
+    return [title, *body] if body else []
 
 
 def format_spec(spec: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
     info = spec.scenario
-    lines = [f"{info.n:02} {info.title}", f"   {info.family} · {info.mechanism} · time limit {info.duration_s:g} s", ""]
-    lines += [_paragraph(info.summary), "", *_format_report(spec.report)]
+    facts = filter(None, (info.family, info.mechanism, f"time limit {info.duration_s:g} s"))
+    lines = [f"{format_number(info.n)} {info.title}", f"   {' · '.join(facts)}"]
+    if info.summary:
+        lines += ["", _paragraph(info.summary)]
+    if report := _format_report(spec.report):
+        lines += ["", *report]
     lines += ["", "Settings (name, values, broken → fixed)"]
     for setting in spec.settings:
         values = "|".join((*setting.values, *(f"({value})" for value in setting.unsupported)))
         lines.append(f"  {setting.name:<20} {values:<28} {setting.broken} → {setting.fixed}")
-        lines.append(_paragraph(setting.help + (" (live: can be changed during a run)" if setting.is_live else ""), 6))
+        if text := setting.help + (" (live: can be changed during a run)" if setting.is_live else ""):
+            lines.append(_paragraph(text, 6))
     for conflict in spec.conflicts:
         together = " with ".join(f"{name}={value}" for name, value in conflict.settings.items())
         lines.append(_paragraph(f"Cannot combine {together}: {conflict.why}"))
     lines += ["", "Faults"]
     lines += map(_paragraph, _describe_faults(spec.faults))
-    lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observables)]
+    if spec.observables:
+        lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observables)]
     if spec.errata:
         lines += ["", "Corrections to the original report"]
         lines += [_paragraph(f"- {text}") for text in spec.errata]
@@ -240,8 +257,8 @@ def format_spec(spec: IncidentSpec) -> str:
         ("Lesson", spec.drill.lesson),
         ("References", spec.drill.reference),
     ):
-        lines += [title, _paragraph(text)]
-    return "\n".join(lines)
+        lines += _titled(title, [_paragraph(text)])
+    return _masked("\n".join(lines).rstrip())
 
 
 class Section(NamedTuple):
@@ -280,7 +297,7 @@ def spec_sections(spec: IncidentSpec) -> Sections:
     return tuple(
         section._replace(paragraphs=tuple(" ".join(text.split()) for text in section.paragraphs))
         for section in sections
-        if section.paragraphs
+        if any(section.paragraphs)
     )
 
 
@@ -321,7 +338,7 @@ def _describe_fault(fault: Fault, last: Fault) -> str:
     text += "".join(f" where {field} is {', '.join(values)}" for field, values in fault.where.items())
     text += f" for {_format_duration(fault.ms)}" if fault.ms else ""
     text += f", {_describe_trigger(fault, last)}"
-    return f"{text}{f', only with {fault.when}' if fault.when else ''}: {fault.why}"
+    return f"{text}{f', only with {fault.when}' if fault.when else ''}{f': {fault.why}' if fault.why else ''}"
 
 
 def _describe_trigger(fault: Fault, last: Fault) -> str:
@@ -354,6 +371,7 @@ def incident_list_to_json(
         {
             "slug": entry.row.slug,
             "n": entry.row.n,
+            "path": str(entry.pack) if entry.pack is not None else None,
             "family": entry.row.family,
             "mechanism": entry.row.mechanism,
             "title": entry.title,
@@ -382,6 +400,11 @@ def report_row_to_json(row: ReportRow) -> dict[str, Any]:
     document = msgspec.to_builtins(row)
     assert isinstance(document, dict)
     return document | {"built": False}
+
+
+def _masked(text: str) -> str:
+    """Replace the control characters that a pack's spec or records may contain."""
+    return "\n".join(map(mask_controls, text.split("\n")))
 
 
 def _settings(settings: Mapping[str, str]) -> str:

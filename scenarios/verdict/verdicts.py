@@ -25,7 +25,7 @@ import msgspec
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
-from scenarios.catalog import Incident, load_incident
+from scenarios.catalog import Incident, UnknownIncident, load_incident
 from scenarios.packs.code import OracleFailed
 from scenarios.record_writer import write_atomically
 from scenarios.records import OracleResult, Records, RecordsDamaged
@@ -133,16 +133,17 @@ def _read_verdict_file(run_dir: Path) -> VerdictFile:
         raise UsageError(f"{run_dir} is not the directory of a finished run: it has no {VERDICT_FILE}") from None
 
 
-def verify(run_dir: Path) -> Outcome:
+def verify(run_dir: Path, slug: str = "") -> Outcome:
     """Recompute a finished run's verdict. Return ERROR, with the location, if a file or the result has changed.
 
     Modified records are not passed to the oracle, since its findings would say nothing about the original run.
+    Raise `UsageError` if the incident is unavailable, or if `slug` is given and the run is of another incident.
     """
     with in_use(run_dir):
-        return _verify_unlocked(run_dir)
+        return _verify_unlocked(run_dir, slug)
 
 
-def _verify_unlocked(run_dir: Path) -> Outcome:
+def _verify_unlocked(run_dir: Path, slug: str) -> Outcome:
     damaged = ""
     try:
         check_version(run_dir)
@@ -152,6 +153,8 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         damaged = str(error)
     verdict_file = _read_verdict_file(run_dir)
     original = verdict_file.outcome
+    if slug and slug != original.slug:
+        raise UsageError(f"{run_dir} is a run of {original.slug!r}, but --incident names {slug!r}")
     if changed := damaged or _first_changed_file(verdict_file.files, digests(run_dir)):
         return Outcome(
             slug=original.slug,
@@ -169,9 +172,13 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
             manual_action_log=original.manual_action_log,
             unexpected_exits=original.unexpected_exits,
         )
-    recomputed = compute_verdict(
-        load_incident(original.slug), run_dir, original.duration_s, original.error, original.unexpected_exits
-    )
+    try:
+        incident = load_incident(original.slug)
+    except UnknownIncident:
+        raise UsageError(
+            f"{run_dir} is a run of the unknown incident {original.slug!r}: name its directory with --incident DIR"
+        ) from None
+    recomputed = compute_verdict(incident, run_dir, original.duration_s, original.error, original.unexpected_exits)
     if recomputed.verdict != "ERROR" and (recomputed.verdict, recomputed.violations.count) != (
         original.verdict,
         original.violations.count,

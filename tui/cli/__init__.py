@@ -65,6 +65,10 @@ SECTIONS = {
         "meta": "Run variations of an incident and check their verdicts.",
         "verify": "Verify a finished incident run against its records.",
     },
+    "Your own incidents": {
+        "new": "Create a small working incident with a drill.",
+        "validate": "Check an incident's spec and modules for errors.",
+    },
     "On-call drills": {
         "drill": "Practice on-call response to an incident and get a score.",
         "drills": "List past drills and the incidents due for practice.",

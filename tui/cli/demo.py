@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Sequence
+import os
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from cluster.core.errors import UsageError
-from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION
-from tui.cli.incident_options import RUNS_OPTION, ensure_runs_dir, print_progress
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, VIOLATION, print_error
+from tui.cli.incident_options import RUNS_OPTION, complete_incident, ensure_runs_dir, print_progress
 from tui.cli.launcher_name import with_launcher_name
-from tui.option_types import corrected_spelling
 
 if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
@@ -37,24 +37,26 @@ PLAYLIST = {
 
 
 def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
-    """Parse `--only`, a list of incident names or numbers, into slugs in the given order."""
-    from scenarios.original_reports import load_report_rows
+    """Parse `--only`, a list of incident names, numbers or paths, into slugs in the given order."""
+    if ctx.resilient_parsing:
+        return ()
+    from scenarios.catalog import resolve_incident
 
-    slug_by_number = {f"{row.n:02}": row.slug for row in load_report_rows()}
-    names = [name.strip() for name in text.split(",") if name.strip()]
+    names = [text] if os.path.exists(text) else [name.strip() for name in text.split(",") if name.strip()]
     if text and not names:
         raise UsageError("--only: expected a comma-separated list of incidents")
-    return tuple(
-        dict.fromkeys(
-            slug_by_number.get(name.zfill(2)) or corrected_spelling(name, slug_by_number.values()) for name in names
-        )
-    )
+    return tuple(dict.fromkeys(map(resolve_incident, names)))
 
 
 @click.command("demo")
 @click.option("--list", "listing", is_flag=True, help="Print the playlist and exit.")
 @click.option(
-    "--only", default="", metavar="SLUG,…", callback=_parse_incidents, help="Present these incidents, in this order."
+    "--only",
+    default="",
+    metavar="SLUG,…",
+    callback=_parse_incidents,
+    shell_complete=complete_incident,
+    help="Present these incidents (names, numbers or paths), in this order.",
 )
 @click.option(
     "--minutes",
@@ -123,11 +125,25 @@ def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str,
     """Return the incidents to present and the number of seconds for each, from `--only` and `--minutes`."""
     if only:
         return tuple(only), (minutes or MINUTES_EACH * len(only)) * 60 // len(only)
+    playlist = PLAYLIST | dict.fromkeys(_usable_pack_slugs(), True)
     if minutes is None:
-        return tuple(PLAYLIST), MINUTES_EACH * 60
+        return tuple(playlist), MINUTES_EACH * 60
     fitting = max(1, minutes // MINUTES_EACH)
-    kept = sorted(PLAYLIST, key=lambda slug: not PLAYLIST[slug])[:fitting]
-    return tuple(slug for slug in PLAYLIST if slug in kept), minutes * 60 // len(kept)
+    kept = sorted(playlist, key=lambda slug: not playlist[slug])[:fitting]
+    return tuple(slug for slug in playlist if slug in kept), minutes * 60 // len(kept)
+
+
+def _usable_pack_slugs() -> Iterator[str]:
+    """Yield the configured incidents that can be loaded, and warn about the others."""
+    from scenarios.catalog import scan_packs
+
+    for entry in scan_packs()[0]:
+        try:
+            _load_spec(entry.row.slug)
+        except UsageError as error:
+            print_error(f"skipping {entry.row.slug}: {error}", USAGE)
+        else:
+            yield entry.row.slug
 
 
 def _load_spec(slug: str) -> IncidentSpec:
@@ -158,18 +174,19 @@ def _print_playlist(slugs: Iterable[str], incident_duration_s: int, runs: Path) 
 
 def _rehearse(slugs: Iterable[str], runs: Path) -> int:
     """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
-    from tui.cli.rehearsal import Rehearsal, format_rehearsal
+    from scenarios.catalog import command_argument, pack_directory
+    from tui.cli.rehearsal import Rehearsal, RehearsalResult, format_rehearsal
 
-    async def rehearse_all() -> list[str]:
+    async def rehearse_all() -> dict[str, RehearsalResult]:
         rehearsal = Rehearsal(runs)
-        failing = []
+        failing = {}
         try:
             for slug in slugs:
                 print_progress(f"{slug} …")
                 result = await rehearsal.rehearse(slug)
                 print(format_rehearsal(result, runs), flush=True)
                 if not result.succeeded:
-                    failing.append(slug)
+                    failing[slug] = result
         finally:
             await rehearsal.close()
         return failing
@@ -177,24 +194,28 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
     slugs = tuple(slugs)
     failing = asyncio.run(rehearse_all())
     if failing and len(failing) < len(slugs):
-        ready = ",".join(slug for slug in slugs if slug not in failing)
+        ready = ",".join(command_argument(slug) for slug in slugs if slug not in failing)
         print(with_launcher_name(f"to skip the failed incidents: faultline demo --only {ready}"))
+    if any(result.crashed and pack_directory(slug) is not None for slug, result in failing.items()):
+        return ENVIRONMENT
     return VIOLATION if failing else GOOD
 
 
 def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
     specs = [_load_spec(slug) for slug in slugs]
-    return tuple(spec.demo.headline if spec.demo is not None else spec.report.task for spec in specs)
+    return tuple(
+        spec.demo.headline if spec.demo is not None else spec.report.task or spec.scenario.title for spec in specs
+    )
 
 
 def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:
+    from scenarios.catalog import command_argument
     from scenarios.verdict.verdicts import last_good_pair
 
     if missing := [slug for slug in slugs if last_good_pair(runs, slug) is None]:
-        raise UsageError(
-            f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {','.join(missing)}"
-        )
+        only = ",".join(map(command_argument, missing))
+        raise UsageError(f"no recorded runs of {', '.join(missing)}: run faultline demo --rehearse --only {only}")
 
 
 async def _run_presentation(ui: UiState, runs: Path, theme: str) -> int:

@@ -6,11 +6,14 @@ changes that fixes the incident.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Sequence
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
+import msgspec
 from msgspec.structs import replace
 
 from tui.cli.incident_options import (
@@ -82,12 +85,16 @@ def command(
     skipped = {name_of_run(settings): why for settings, why in skip_reasons.items() if why}
     table = build_table(spec, rows)
     document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
-    if save:
+    saved = ""
+    if save and incident.pack is not None and any(row.outcome.verdict == "ERROR" for row in rows):
+        print_progress(f"{slug}: not saving the results, because a run ended in ERROR")
+    elif save:
         effects = _measure_mitigations(spec, rows, RunOptions("broken", (), seed, scale, urls), run_incident)
         document["effects"] = effects
+        saved = _minimal_fix_text(effects, _save_effects(effects, incident.pack))
     print_result(
         document,
-        lambda: format_matrix(rows, skipped, table) + (_minimal_fix_text(effects) if save else ""),
+        lambda: format_matrix(rows, skipped, table) + saved,
         as_json=as_json,
     )
     return comparison_exit_code(row.outcome for row in rows)
@@ -96,11 +103,13 @@ def command(
 def _measure_mitigations(
     spec: IncidentSpec, rows: Sequence[Row], options: RunOptions, run_incident: Callable[..., Outcome]
 ) -> Effects:
-    """Collect the effect of each mitigation, search for the minimal fix, and save both for drill debriefs."""
+    """Collect the effect of each mitigation, and search for the minimal fix."""
     from scenarios.drill import effects as e
     from scenarios.drill.plan import are_compatible
+    from scenarios.verdict.matrix import name_of_run, plan_runs
 
-    measured = {row.changed: e.measure_run(spec, tuple(row.changed.split()), row.outcome) for row in rows[1:-1]}
+    changes = {name_of_run(settings): settings for settings in plan_runs(spec)}
+    measured = {row.changed: e.measure_run(spec, changes[row.changed], row.outcome) for row in rows[1:-1]}
 
     def is_fix(settings: tuple[str, ...]) -> bool:
         label = " ".join(settings)
@@ -139,12 +148,21 @@ def _measure_mitigations(
         effects = replace(
             effects, harmless=tuple(item for item, both in combinations if are_compatible(spec, both) and is_fix(both))
         )
-    if (home := effects_home()) is not None:
-        e.save(home, effects)
     return effects
 
 
-def _minimal_fix_text(effects: Effects) -> str:
+def _save_effects(effects: Effects, pack: Path | None) -> Path | None:
+    """Save the measurements in a writable pack, or else in the user's state directory. Return the file, if any."""
+    from scenarios.drill.effects import SHIPPED_FILE, save
+    from scenarios.record_writer import write_atomically
+
+    if pack is not None and os.access(pack, os.W_OK):
+        write_atomically(pack / SHIPPED_FILE, msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n")
+        return pack / SHIPPED_FILE
     home = effects_home()
-    location = f" Saved to {home / effects.slug}.json." if home is not None else ""
+    return save(home, effects) if home is not None else None
+
+
+def _minimal_fix_text(effects: Effects, file: Path | None) -> str:
+    location = f" Saved to {file}." if file is not None else ""
     return f"\n\nMinimal fix: {join_names(effects.minimal_fix) or 'none found'}.{location}"

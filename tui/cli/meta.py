@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD, VIOLATION
 from tui.cli.incident_options import (
     SLUG_ARGUMENT,
@@ -44,6 +45,8 @@ def command(
     from scenarios.verdict.report import check_case, format_cases
 
     incident = load_incident(slug)
+    if not incident.workload_module.METAMORPHIC:
+        raise UsageError(f"{slug} has no metamorphic tests: define METAMORPHIC in its workload.py")
     runs_path = ensure_runs_dir(runs)
     spec = incident.spec
     requested_backends = parse_backends(backends, incident.spec)

@@ -66,9 +66,9 @@ def command(
             else []
         )
         drill = incident.spec.drill
-        lesson = (
-            ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if pair.as_expected else []
-        )
+        lesson = []
+        if pair.as_expected and drill.right:
+            lesson = ["", f"Root cause: {drill.right.rstrip('.')}.", *filter(None, [" ".join(drill.lesson.split())])]
         return "\n".join([wrap_report(format_pair(pair)), *compared, *map(wrap_report, lesson)])
 
     if not pair.as_expected and (why := overload_warning(scale, incident.spec.scenario.core_share)):

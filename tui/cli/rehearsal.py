@@ -39,6 +39,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
         gap_s: The time from the broken run's verdict until the fixed run was ready.
         duration_s: The duration of the whole rehearsal.
         problem: What went wrong, or "".
+        crashed: Whether a run ended in ERROR or without a verdict.
     """
 
     slug: str
@@ -48,6 +49,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
     gap_s: float = 0.0
     duration_s: float = 0.0
     problem: str = ""
+    crashed: bool = False
 
 
 class Rehearsal:
@@ -115,7 +117,10 @@ class Rehearsal:
             compare_pair(load_incident(slug).spec, broken, fixed) if broken is not None and fixed is not None else None
         )
         succeeded, problem = (pair.as_expected, pair.why) if pair is not None else (False, "")
-        return RehearsalResult(slug, succeeded, verdicts, startup_s, gap_s, elapsed_s, failure or problem)
+        failure = failure or next((outcome.error for outcome in outcomes if outcome is not None and outcome.error), "")
+        return RehearsalResult(
+            slug, succeeded, verdicts, startup_s, gap_s, elapsed_s, failure or problem, bool(failure)
+        )
 
 
 def _verdict(outcome: Outcome | None) -> str:

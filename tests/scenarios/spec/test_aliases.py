@@ -76,7 +76,7 @@ def test_standard_fault_verbs_give_the_same_spec(alias, stored, fields, phase):
 @pytest.mark.parametrize(
     ("verb", "trigger", "expected"),
     [
-        ("partiton", "begin", "skew, partition, latency, loss"),
+        ("partiton", "begin", "latency, loss, partition, pause"),
         ("partiton", "begin", "did you mean 'partition'"),
         ("latency", "begin", "delay_ms: required for 'latency'"),
         ("partition", "fault:partiton", "did you mean 'fault:partition'"),

@@ -16,7 +16,7 @@ from tests.scenarios.spec.test_model import TEXT
     [
         ('headline = "One', 'headlin = "One', "demo: object contains unknown field `headlin`"),
         ('right = "all ten"', "", "demo: object missing required field `right`"),
-        ('column = "charges"', 'colum = "charges"', "demo.counter: object contains unknown field `colum`"),
+        ('column = "charges"', 'colum = "charges"', "demo.counter.colum: unknown key"),
         (
             'column = "charges"',
             'column = "charge"',
@@ -28,7 +28,11 @@ from tests.scenarios.spec.test_model import TEXT
             "demo.counter.counter: 'charge' is not the title of a counter in [view]",
         ),
         ('column = "charges"', 'column = "token"', "demo.counter.column: cannot count failing rows: column 'token'"),
-        ('column = "charges"', 'column = "charges"\nshow = "som"', "demo.counter.show: invalid enum value 'som'"),
+        (
+            'column = "charges"',
+            'column = "charges"\nshow = "som"',
+            "demo.counter.show: expected one of bad, distinct, sum, not 'som'",
+        ),
         ('column = "charges"', "", "demo.counter: set either the `column` key or the `counter` key, but not both"),
         (
             'on = "fault:pause"',

@@ -27,7 +27,7 @@ def test_json_of_a_spec_keeps_right_and_wrong():
     ("drill", "key"),
     [
         ({"diagnosis": []}, "drill"),
-        ({"diagnosis": [WRONG]}, "drill.diagnosis[0].right"),
+        ({"diagnosis": [WRONG]}, "drill.diagnosis[0].correct"),
         ({"diagnosis": [RIGHT, WRONG | {"right": True}]}, "drill.diagnosis[0].right"),
         ({"diagnosis": [RIGHT, WRONG | {"id": "pause"}]}, "drill.diagnosis[1].id"),
         ({"diagnosis": [RIGHT, WRONG | {"id": "false_alarm"}]}, "drill.diagnosis[1].id"),

@@ -61,18 +61,18 @@ def test_valid_faults_and_links_are_accepted(fault: str) -> None:
 @pytest.mark.parametrize(
     ("fault", "said"),
     [
-        ('do = "kill"\ntarget = "w1"', ": set either the `on` key or the `at_ms` key, but not both"),
+        ('do = "kill"\ntarget = "w1"', ": set either the `trigger` key or the `at_ms` key, but not both"),
         (
             'do = "kill"\ntarget = "w1"\nat_ms = 1\non = "trace:a@w1"',
-            ": set either the `on` key or the `at_ms` key, but not both",
+            ": set either the `trigger` key or the `at_ms` key, but not both",
         ),
         ('do = "kill"\ntarget = "w1"\nat_ms = "soon"', ".at_ms: expected a number"),
         ('do = "kill"\ntarget = "w1"\nat_ms = -1', ".at_ms: expected a number"),
         ('do = "kill"\ntarget = "w9"\nat_ms = 1', ".target: unknown process 'w9'"),
         ('do = "kill"\ntarget = "w1.leader"\nat_ms = 1', ".target: unknown process 'w1.leader'"),
-        ('do = "pause"\ntarget = "w1"\nat_ms = 1', ".ms: required for 'pause' faults; expected a number"),
+        ('do = "pause"\ntarget = "w1"\nat_ms = 1', ".duration_ms: required for 'pause' faults; expected a number"),
         ('do = "restart"\ntarget = "w1"\nat_ms = 1\nms = 5', ".ms: not supported by 'restart'"),
-        ('do = "delay"\ntarget = "w1"\nat_ms = 1\nms = 5', ".on: a 'delay' fault requires a failpoint"),
+        ('do = "delay"\ntarget = "w1"\nat_ms = 1\nms = 5', ".trigger: a 'delay' fault requires a failpoint"),
         ('do = "kill"\ntarget = "w1"\nat_ms = 1\nhold = true', ".hold: requires a failpoint"),
         (
             'do = "kill"\ntarget = "w1"\non = "failpoint:a@w1"\nnth = 2\nhold = 2',
@@ -119,7 +119,7 @@ def test_valid_faults_and_links_are_accepted(fault: str) -> None:
         ),
         (
             'do = "hold_response"\ntarget = "w1 > payd"\nat_ms = 0\nwhere = { a = ["b"] }',
-            ".ms: required for 'hold_response'",
+            ".duration_ms: required for 'hold_response'",
         ),
         (
             'do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "watchdog=yes"',

@@ -25,18 +25,13 @@ TEXT = FILE.read_text(encoding="utf-8")
     ("old", "new", "said"),
     [
         ('slug = "stale-lock-holder"', 'slug = "Stale"', "scenario.slug: invalid slug 'Stale'"),
-        ("n = 2", 'n = "2"', "scenario.n: expected `int`, got `str`"),
+        ("n = 2", 'n = "2"', "scenario.n: expected an integer, not '2'"),
         ("duration_s = 12.0", "duration_s = 0.0", "scenario.duration_s: expected a number greater than 0"),
-        ('mechanism = "selection"', 'mechanism = "luck"', "scenario.mechanism: invalid enum value 'luck'"),
-        (
-            'title = "Stale lock holder writes after TTL expiry"\n',
-            "",
-            "scenario: object missing required field `title`",
-        ),
-        ('name = "fraud"', 'nom = "fraud"', "proc[0]: object contains unknown field `nom`"),
+        ('slug = "stale-lock-holder"\n', "", "scenario.slug: missing required key; expected a string"),
+        ('name = "fraud"', 'nom = "fraud"', "proc[0].nom: unknown key (did you mean 'name'?); valid keys: name, "),
         ('name = "fraud"', 'name = "payd"', "proc[1].name: the name 'payd' is already used by proc[0]"),
         ('name = "fraud"', 'name = "a-name/with"', "proc[0].name: invalid name 'a-name/with'"),
-        ('"$lock"', '"$lok"', "proc[2].args.lock: '$lok' is neither $workload nor a setting (did you mean 'lock'?)"),
+        ('"$lock"', '"$lok"', "proc[2].args.lock: '$lok' is neither $workload nor a setting (did you mean '$lock'?)"),
         ('"$lock"', '"$fencing"', "proc[2].args.lock: fencing is a live setting"),
         (
             'name = "fraud"',
@@ -48,12 +43,12 @@ TEXT = FILE.read_text(encoding="utf-8")
         (
             'patterns = ["No fencing token"]',
             'patterns = ["No token"]',
-            "toggle[0].patterns: 'No token' is not listed in [seed]",
+            "toggle[0].patterns: 'No token' is not listed in the original report",
         ),
         ("failpoint:pay.before_charge@w1", "pay.before_charge", "fault[0].on: invalid trigger 'pay.before_charge'"),
         ('target = "w1"', 'target = "w2"', "fault[0].target: expected 'w1'"),
-        ('do = "pause"', 'do = "explode"', "fault[0].do: invalid enum value 'explode': expected one of pause, "),
-        ('mechanism = "selection"', 'mechanism = "Selection"', "convergence (did you mean 'selection'?)"),
+        ('do = "pause"', 'do = "explode"', "fault[0].do: expected one of delay, drop_response, "),
+        ('do = "pause"', 'do = "Pause"', "not 'Pause' (did you mean 'pause'?)"),
         (
             'ms = "ttl_ms * 2.5"',
             'ms = "soon"',
@@ -98,17 +93,7 @@ TEXT = FILE.read_text(encoding="utf-8")
             'fenzing = "on" }\nwhy',
             "conflict[0].toggles: unknown setting or value in 'fenzing=on'",
         ),
-        (
-            'values = ["off", "on"]',
-            'values = ["off", "ON"]',
-            "toggle[0].values: a boolean setting must use 'off' and 'on'",
-        ),
-        (
-            'values = ["off", "on"]',
-            'values = ["false", "on"]',
-            "toggle[0].values: a boolean setting must use 'off' and 'on'",
-        ),
-        ("at_least = 10", "at_least = -10", "verdict: `at_least` must be 1 or more"),
+        ("at_least = 10", "at_least = -10", "verdict.at_least: expected 1 or more"),
         ('name = "fraud"', 'name = "fraud"\ncount = 65', "proc[0].count: expected at most 64"),
         ('name = "fraud"', 'name = "w"\ncount = 2', "proc[2].name: the name 'w1' is already used by proc[0]"),
         ('name = "fraud"', 'name = "fraudulently"\ncount = 2', "proc[0].name: invalid name 'fraudulently2'"),
@@ -129,19 +114,19 @@ def test_invalid_field_error_names_file_key_and_expected_value(old: str, new: st
     [
         ("n = 2", 'n = "2"', "scenario.n"),
         ('fixed = "on"', 'fixed = "yes"', "toggle[0].fixed"),
-        ('name = "fraud"', 'nom = "fraud"', "proc[0]"),
+        ('name = "fraud"', 'nom = "fraud"', "proc[0].nom"),
         ("nth = 10", "nth = 0", "fault[0].nth"),
         ('when = "lock=raft"', 'when = "lock=rift"', "backend.kv.when"),
-        ('kind = "etcd"', 'kind = "ETCD"', "backend[...].kind"),
+        ('kind = "etcd"', 'kind = "ETCD"', "backend.kv.kind"),
     ],
 )
-def test_error_has_the_line_of_the_key_or_its_table(old: str, new: str, key: str) -> None:
+def test_error_has_the_line_of_the_key(old: str, new: str, key: str) -> None:
     with pytest.raises(UsageError) as caught:
         parse_spec(TEXT.replace(old, new, 1), "f")
     line = int(str(caught.value).split(":")[1])
     spoilt = TEXT[: TEXT.index(old)].count("\n") + 1
     assert str(caught.value).startswith(f"f:{line}: {key}")
-    assert line == spoilt if key.rpartition(".")[2] in old else TEXT.split("\n")[line - 1].startswith("[")
+    assert line == spoilt
 
 
 @pytest.mark.parametrize(
@@ -331,9 +316,7 @@ def test_replicated_process_and_rolling_fault_are_expanded() -> None:
 )
 def test_rolling_fault_requires_several_processes(old: str, new: str) -> None:
     wrong = MANY.strip().replace(old, new)
-    with pytest.raises(
-        UsageError, match=r"fault\[0\]\.(in_turn: `target` must be a \[\[proc\]\] with a `count`|target)"
-    ):
+    with pytest.raises(UsageError, match=r"fault\[0\]\.(in_turn: requires a target process with a `count`|target)"):
         parse_spec(TEXT.replace('[[proc]]\nname = "payd"', wrong), "f")
 
 

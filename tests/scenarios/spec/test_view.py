@@ -82,7 +82,7 @@ def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None
         (
             'title = "state"',
             'title = "state"\nof = "trace:store.up"',
-            "view.column[0]: set either the `of` key or the `stage` key, but not both",
+            "view.column[0]: set either the `source` key or the `stage` key, but not both",
         ),
     ],
 )

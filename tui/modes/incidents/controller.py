@@ -119,7 +119,7 @@ class IncidentController(Controller):
         running = self._view.running_view
         if running is None or running.incident is None:
             return ""
-        return f"{APP_NAME}: {running.incident.number:02} {'waiting for input' if running.awaits_input else 'running'}"
+        return f"{APP_NAME}: {running.incident.short_name} {'waiting for input' if running.awaits_input else 'running'}"
 
     def quit_notice(self) -> QuitNotice:
         if self._view.running_view is None:

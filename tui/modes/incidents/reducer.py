@@ -44,7 +44,7 @@ def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState
         ui = replace(ui, pane=COMPARISON_PANE).changed(IncidentState, side="broken")
     running = new.running_view
     waiting = (
-        f"{running.incident.number:02}"
+        running.incident.short_name
         if running is not None and running.incident is not None and running.awaits_input
         else ""
     )

@@ -26,4 +26,4 @@ def summarize_verdicts(view: IncidentView) -> str:
     results = [
         short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
     ]
-    return f"{view.incident.number:02} {', '.join(results)}" if view.incident is not None and results else ""
+    return f"{view.incident.short_name} {', '.join(results)}" if view.incident is not None and results else ""

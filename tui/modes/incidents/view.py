@@ -135,6 +135,11 @@ class IncidentDetails(msgspec.Struct, frozen=True):
                     return f"the {variant_name(side)} run used {setting.name}={actual}"
         return ""
 
+    @property
+    def short_name(self) -> str:
+        """The incident's number, or its slug if it has none."""
+        return f"{self.number:02}" if self.number else self.slug
+
 
 class IncidentView(ModeView, frozen=True):
     """The catalog and the state of one incident.

@@ -5,6 +5,7 @@ A run that ended without a verdict is shown next to the previous verdict and doe
 
 from __future__ import annotations
 
+from scenarios.records.outcome import format_number
 from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentView
@@ -62,7 +63,7 @@ def _state_by_side(running_view: IncidentView) -> dict[str, str]:
 def _line(entry: CatalogEntry, width: int, running: dict[str, str], *, is_selected: bool) -> list[Span]:
     highlight = "+cursor" if is_selected else ""
     mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running else (" ", "")
-    spans: list[Span] = [mark, (f"{entry.number:02} ", f"axis{highlight}")]
+    spans: list[Span] = [mark, (f"{format_number(entry.number)} ", f"axis{highlight}")]
     spans.append((entry.slug, f"{'title' if entry.implemented else 'dim'}{highlight}"))
     if width < NAME_CELLS + 2 * VERDICT_CELLS:
         return spans

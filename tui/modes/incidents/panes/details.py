@@ -24,7 +24,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _lines(view: IncidentView, width: int) -> list[Row]:
     incident = view.incident
     assert incident is not None
-    lines: list[Row] = wrap_to_rows(incident.title, width - 1, "title", f" {incident.number:02} ", "title")
+    lines: list[Row] = wrap_to_rows(
+        incident.title, width - 1, "title", f" {incident.number:02} " if incident.number else " ", "title"
+    )
     if not incident.implemented:
         problem = (
             f"invalid spec: {incident.spec_error}"

@@ -51,7 +51,7 @@ def _parts(
             *badge,
             [(f"{total} available" if implemented == total else f"{implemented} of {total} available", "dim")],
         ]
-    named = (f"{view.incident.number:02} {view.incident.slug}", "title")
+    named = (f"{view.incident.number:02} {view.incident.slug}" if view.incident.number else view.incident.slug, "title")
     parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *badge]
     frozen_side = next((side for side, run in view.runs.items() if run.pending_faults), "")
     if frozen_side:

@@ -1,0 +1,44 @@
+"""Creates a new incident from the template in `scenarios/template`.
+
+Invariant: no existing file is overwritten.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from cluster.core.errors import UsageError
+
+TEMPLATE = Path(__file__).parents[1] / "template"
+_TEMPLATE_SLUG = "my-incident"
+# File name -> description.
+FILES = {
+    "incident.toml": "processes, settings, faults and the drill",
+    "checkout.py": "a client process",
+    "orders.py": "a server process",
+    "workload.py": "the input of a run",
+    "oracle.py": "the check of a finished run",
+}
+
+
+def create_incident(directory: Path, slug: str) -> None:
+    """Copy the template to `directory`, which may exist. Raise `UsageError` if it has one of the template's files."""
+    if os.path.lexists(directory) and not os.path.isdir(directory):
+        raise UsageError(f"{directory} exists and is not a directory; choose another path")
+    if existing := [name for name in FILES if os.path.lexists(directory / name)]:
+        raise UsageError(f"{directory} already contains {', '.join(existing)}; choose another directory")
+    created = []
+    try:
+        directory.mkdir(parents=True, exist_ok=True)
+        for name in FILES:
+            text = (TEMPLATE / name).read_text(encoding="utf-8")
+            with open(directory / name, "x", encoding="utf-8") as file:
+                created.append(directory / name)
+                file.write(text.replace(f'slug = "{_TEMPLATE_SLUG}"', f'slug = "{slug}"'))
+    except OSError as error:
+        for path in created:
+            path.unlink()
+        if isinstance(error, NotADirectoryError | FileExistsError):
+            raise UsageError(f"cannot create {directory}: {error.strerror}; choose another path") from None
+        raise

@@ -1,0 +1,198 @@
+"""Checks a parsed spec against its struct types, and reports every unknown key, missing key and wrong type.
+
+msgspec stops at the first error. This module also builds a repaired document, in which each invalid value is replaced
+by its likely meaning, its default or a placeholder, so that the references between tables can be checked in the same
+pass.
+"""
+
+from __future__ import annotations
+
+import difflib
+import json
+from collections.abc import Iterable
+from typing import Any
+
+import msgspec
+from msgspec import inspect as types
+
+from scenarios.spec.aliases import join_key, released_key, released_value, standard_key, standard_value
+
+_INVALID: Any = object()
+_VALUE_CHARS_MAX = 40
+# Schema type -> (the accepted Python types, its description, a placeholder).
+_SCALARS: dict[type[types.Type], tuple[tuple[type, ...], str, object]] = {
+    types.StrType: ((str,), "a string", ""),
+    types.IntType: ((int,), "an integer", 1),
+    types.FloatType: ((int, float), "a number", 1.0),
+    types.BoolType: ((bool,), "true or false", False),
+}
+
+
+class SchemaCheck:
+    """The result of checking `document` against `struct`.
+
+    Attributes:
+        errors: One message for each error, starting with the path of its key.
+        repaired: A document that converts to `struct`.
+    """
+
+    def __init__(self, document: dict[str, Any], struct: type[msgspec.Struct], errors_max: int) -> None:
+        self.errors: list[str] = []
+        self._errors_max = errors_max
+        self._replaced: set[str] = set()
+        self._uninterpretable: set[str] = set()
+        self.repaired = self._check(document, types.type_info(struct), "")
+
+    def is_side_effect(self, path: str) -> bool:
+        """Return whether an error at `path` in the repaired document may have been caused by a repair."""
+        return any(_contains(table, path) for table in self._uninterpretable) or any(
+            _contains(key, path) or key.rpartition(".")[0] == path for key in self._replaced
+        )
+
+    def _report(self, path: str, message: str) -> None:
+        if len(self.errors) < self._errors_max:
+            self.errors.append(f"{path}: {message}")
+            self._replaced.add(path)
+
+    def _check(self, value: Any, kind: types.Type, path: str) -> Any:
+        """Return the value with its errors repaired, or `_INVALID`."""
+        if isinstance(kind, types.UnionType):
+            kind = next((option for option in kind.types if _accepts(option, value)), kind)
+        if not _accepts(kind, value):
+            return self._reject(value, kind, path)
+        if isinstance(kind, types.StructType):
+            return self._check_table(value, kind, path)
+        if isinstance(kind, types.DictType):
+            return {key: self._check_item(item, kind.value_type, join_key(path, key)) for key, item in value.items()}
+        if isinstance(kind, types.VarTupleType | types.TupleType):
+            kinds = kind.item_types if isinstance(kind, types.TupleType) else [kind.item_type] * len(value)
+            return [self._check_item(item, kinds[i], f"{path}[{i}]") for i, item in enumerate(value)]
+        return value
+
+    def _check_item(self, value: Any, kind: types.Type, path: str) -> Any:
+        checked = self._check(value, kind, path)
+        return _placeholder(kind) if checked is _INVALID else checked
+
+    def _reject(self, value: Any, kind: types.Type, path: str) -> Any:
+        """Report a value of the wrong type, and return what it probably means, or `_INVALID`."""
+        message = f"expected {_describe(kind)}, not {_format_value(value)}"
+        if isinstance(kind, types.LiteralType):
+            guess = _closest(str(value), (standard_value(str(option)) for option in kind.values))
+            self._report(path, message + _suggestion(guess))
+            return released_value(path, guess) if guess and released_value(path, guess) in kind.values else _INVALID
+        if isinstance(kind, types.StrType) and isinstance(value, int | float):
+            self._report(path, f"{message}; put it in quotes")
+            return json.dumps(value)
+        self._report(path, message)
+        if isinstance(kind, types.VarTupleType) and _accepts(kind.item_type, value):
+            return [self._check_item(value, kind.item_type, f"{path}[0]")]
+        return _INVALID
+
+    def _check_table(self, table: dict[str, Any], kind: types.StructType, path: str) -> dict[str, Any]:
+        fields = {field.encode_name: field for field in kind.fields}
+        repaired = {}
+        for key, value in table.items():
+            name = key if key in fields else self._guess_key(key, table, fields, path)
+            if name is not None and name not in repaired:
+                repaired[name] = self._check(value, fields[name].type, join_key(path, name))
+        for name, field in fields.items():
+            if field.required and name not in repaired:
+                self._report(join_key(path, name), f"missing required key; expected {_describe(field.type)}")
+            if repaired.get(name, _INVALID) is not _INVALID:
+                continue
+            repaired.pop(name, None)
+            if field.required:
+                repaired[name] = _placeholder(field.type)
+                if isinstance(field.type, types.LiteralType):  # it selects the meaning of the table's other keys
+                    self._uninterpretable.add(path)
+        return repaired
+
+    def _guess_key(self, key: str, table: dict[str, Any], fields: dict[str, types.Field], path: str) -> str | None:
+        """Report an unknown key. Return the key that it is a misspelling of, if the table lacks that one."""
+        if len(self.errors) >= self._errors_max:
+            return None
+        if released_key(path, key) in fields:
+            self._report(join_key(path, key), f"`{key}` and `{released_key(path, key)}` are the same key; remove one")
+            return None
+        valid = [standard_key(path, name) for name in fields]
+        guess = _closest(key, [*valid, *fields])
+        self._report(join_key(path, key), f"unknown key{_suggestion(guess)}; valid keys: {', '.join(valid)}")
+        name = released_key(path, guess) if guess else None
+        if name is None or name in table or not _accepts(fields[name].type, table[key]):
+            return None
+        self._replaced.add(join_key(path, name))
+        return name
+
+
+def _contains(outer: str, path: str) -> bool:
+    return path == outer or path.startswith((f"{outer}.", f"{outer}["))
+
+
+def _closest(text: str, known: Iterable[str]) -> str:
+    return next(iter(difflib.get_close_matches(text[:_VALUE_CHARS_MAX].lower(), list(known), 1, 0.55)), "")
+
+
+def _suggestion(guess: str) -> str:
+    return f" (did you mean {guess!r}?)" if guess else ""
+
+
+def _accepts(kind: types.Type, value: Any) -> bool:
+    """Return whether a value has the right type, ignoring the contents of tables and arrays."""
+    match kind:
+        case types.UnionType():
+            return any(_accepts(option, value) for option in kind.types)
+        case types.StructType() | types.DictType():
+            return isinstance(value, dict)
+        case types.VarTupleType():
+            return isinstance(value, list)
+        case types.TupleType():
+            return isinstance(value, list) and len(value) == len(kind.item_types)
+        case types.LiteralType():
+            return type(value) in (str, int) and value in kind.values
+        case types.AnyType() | types.NoneType():
+            return isinstance(kind, types.AnyType)
+        case _:
+            return type(value) in _SCALARS[type(kind)][0]
+
+
+def _describe(kind: types.Type) -> str:
+    match kind:
+        case types.UnionType():
+            return " or ".join(_describe(option) for option in kind.types if not isinstance(option, types.NoneType))
+        case types.StructType() | types.DictType():
+            return "a table"
+        case types.VarTupleType(item_type=types.StructType()):
+            return "an array of tables, each with a header in double brackets"
+        case types.VarTupleType():
+            return "an array of strings" if isinstance(kind.item_type, types.StrType) else "an array"
+        case types.TupleType():
+            return f"an array of {len(kind.item_types)} values"
+        case types.LiteralType():
+            return f"one of {', '.join(sorted(standard_value(str(value)) for value in kind.values))}"
+        case _:
+            return _SCALARS[type(kind)][1]
+
+
+def _placeholder(kind: types.Type) -> Any:
+    match kind:
+        case types.UnionType():
+            return _placeholder(kind.types[0])
+        case types.StructType():
+            return {field.encode_name: _placeholder(field.type) for field in kind.fields if field.required}
+        case types.DictType():
+            return {}
+        case types.VarTupleType():
+            return []
+        case types.TupleType():
+            return [*map(_placeholder, kind.item_types)]
+        case types.LiteralType():
+            return kind.values[0]
+        case _:
+            return _SCALARS[type(kind)][2]
+
+
+def _format_value(value: object) -> str:
+    if isinstance(value, dict | list):
+        return "a table" if isinstance(value, dict) else f"an array of {len(value)}"
+    text = repr(value) if isinstance(value, str) else str(value).lower()
+    return text if len(text) <= _VALUE_CHARS_MAX else f"{text[:_VALUE_CHARS_MAX]}…"

@@ -1,0 +1,102 @@
+"""Finds all errors in an incident's spec and modules, for `faultline validate`.
+
+Validation imports the modules and generates one workload, so it runs the incident's code. It starts no process.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from scenarios.catalog import builtin_slug, load_incident, read_spec_text, reserved_slug_error
+from scenarios.packs.code import PackCodeError, PackOracle, PackWorkload, check_process_module, is_builtin_module
+from scenarios.packs.discovery import SPEC_FILE
+from scenarios.packs.importer import module_file
+from scenarios.packs.locations import display_path
+from scenarios.spec.model import IncidentSpec, Problem, SpecCheck, check_spec
+from scenarios.spec.parts import choices
+from scenarios.spec.positions import line_by_key
+
+
+class Validation(msgspec.Struct, frozen=True):
+    """The result for one incident. `slug` is "" if the spec has none."""
+
+    path: str
+    slug: str
+    has_drill: bool
+    errors: tuple[Problem, ...]
+
+
+def validate_incidents(directories: Iterable[Path]) -> list[Validation]:
+    """Validate several incidents, and check that their slugs differ."""
+    results: list[Validation] = []
+    for directory in directories:
+        results.append(validate_incident(directory, {result.slug: result.path for result in results if result.slug}))
+    return results
+
+
+def validate_incident(directory: Path, taken: Mapping[str, str]) -> Validation:
+    """Validate the incident in `directory`. `taken` holds the paths of other incidents, by slug."""
+    file = display_path(directory / SPEC_FILE)
+    try:
+        text = read_spec_text(directory / SPEC_FILE)
+    except UsageError as error:
+        return Validation(display_path(directory), "", False, (_problem_in(file, str(error)),))
+    checked = msgspec.structs.replace(check_spec(text, file), line_numbers=line_by_key(text))
+    spec = checked.spec
+    problems = list(checked.problems)
+    if spec is not None and spec.slug in taken:
+        problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {taken[spec.slug]}"))
+    if (builtin := builtin_slug(directory)) is None:
+        problems = sorted([*problems, *_pack_spec_problems(directory, checked)], key=lambda problem: problem.line)
+        problems += _code_problems(directory, checked)
+    elif not problems:
+        load_incident(builtin)
+    slug, has_drill = (spec.slug, spec.has_drill) if spec is not None else ("", False)
+    return Validation(display_path(directory), slug, has_drill, tuple(dict.fromkeys(problems)))
+
+
+def _problem_in(file: str, error: str) -> Problem:
+    """Split an error of the form `FILE[:LINE]: MESSAGE`."""
+    location, _, message = error.partition(f"{SPEC_FILE}:")[2].partition(" ")
+    line = location.removesuffix(":")
+    return Problem(file, int(line) if line.isdigit() else 0, "", message or error)
+
+
+def _pack_spec_problems(directory: Path, checked: SpecCheck) -> Iterator[Problem]:
+    """Yield the errors of a spec that only apply to a pack: a slug that is taken, and missing process modules."""
+    if checked.spec is None:
+        return
+    if error := reserved_slug_error(checked.spec.slug):
+        yield checked.locate(f"scenario.slug: {error}")
+    modules = [file.stem for file in directory.glob("*.py") if file.stem not in ("oracle", "workload", "play")]
+    reported = {problem.key for problem in checked.problems}
+    for i, proc in enumerate(checked.spec.processes):
+        if module_file(directory, proc.module) is None and not is_builtin_module(proc.module):
+            problem = checked.locate(f"proc[{i}].app: unknown module {proc.module!r}{choices(proc.module, modules)}")
+            if problem.key not in reported:
+                yield problem
+
+
+def _code_problems(directory: Path, checked: SpecCheck) -> Iterator[Problem]:
+    spec = checked.spec
+    modules = dict.fromkeys(proc.module for proc in spec.processes) if spec is not None else {}
+    checks: list[Callable[[], object]] = [
+        *(partial(check_process_module, directory, name) for name in modules if module_file(directory, name)),
+        partial(_check_workload, directory, spec, check_cases=not checked.problems),
+        partial(PackOracle, directory),
+    ]
+    for check in checks:
+        try:
+            check()
+        except PackCodeError as error:
+            yield Problem(display_path(error.file), error.line, "", error.reason)
+
+
+def _check_workload(directory: Path, spec: IncidentSpec | None, *, check_cases: bool) -> None:
+    PackWorkload(directory, spec, check_cases=check_cases).workload(random.Random(1))

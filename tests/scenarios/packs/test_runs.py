@@ -1,0 +1,84 @@
+"""Real runs of incidents from packs."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from scenarios import catalog
+from scenarios.watch.client import RunSession
+from scenarios.watch.messages import RunFinished
+from scenarios.watch.request import RunOptions, RunRequest
+from tests.scenarios.packs.samples import edit, faultline, write_minimal, write_template
+from tui.cli import run
+
+pytestmark = pytest.mark.processes
+
+
+async def test_runner_process_loads_a_named_pack(tmp_path):
+    slug = catalog.resolve_incident(str(write_minimal("mön pack")))
+    session = await RunSession.open(RunRequest(slug, RunOptions(), str(tmp_path / "runs")))
+    try:
+        updates = [update async for batch in session.updates() for update in batch]
+    finally:
+        await session.close()
+    assert [update.outcome.verdict for update in updates if isinstance(update, RunFinished)] == ["FAIL"]
+
+
+def test_run_directory_never_loads_the_pack_that_it_refers_to(tmp_path, monkeypatch, capsys):
+    pack = write_minimal("tiny")
+    pair = faultline("pair", "./tiny", "--json", "--scale", "1")
+    assert pair.returncode == 0, pair.stderr
+    run_dir = Path(json.loads(pair.stdout)["canonical"]["run_dir"])
+    marker = tmp_path / "marker"
+    edit(pack / "names.py", "EVENT", f"open({str(marker)!r}, 'w').close()\nEVENT")
+    verdict = (run_dir / "verdict.json").read_text()
+    for slug in (str(tmp_path / "tiny"), "./tiny", "tiny"):
+        (run_dir / "verdict.json").write_text(verdict.replace('"slug": "tiny"', f'"slug": "{slug}"'))
+        assert run(["verify", str(run_dir)]) == 2
+        assert "--incident DIR" in capsys.readouterr().err
+    assert run(["verify", str(run_dir), "--incident", "double-refund"]) == 2
+    assert not marker.exists()
+    assert run(["verify", str(run_dir), "--incident", "./tiny"]) == 0
+    assert marker.exists()
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "new", "has_line"),
+    [
+        ("app.py", "names.EVENT", "1 / 0", True),
+        ("oracle.py", 'records.trace("app", EVENT)', "exit(1)", True),
+        pytest.param("oracle.py", 'line["bug"]', 'line["typo"]', True, marks=pytest.mark.exhaustive),
+        pytest.param("oracle.py", "return ", "", False, marks=pytest.mark.exhaustive),
+        pytest.param("app.py", "await process.wait_for_start()", "", False, marks=pytest.mark.exhaustive),
+    ],
+)
+def test_crash_in_pack_code_is_an_error_with_its_location(file, old, new, has_line):
+    line = edit(write_minimal("a") / file, old, new)
+    result = faultline("run", "./a", "--json", "--scale", "1")
+    assert result.returncode == 4
+    assert (f"a/{file}:{line}: " if has_line else f"a/{file}:") in json.loads(result.stdout)["why"]
+
+
+@pytest.mark.exhaustive
+def test_rehearsal_of_a_crashing_pack_does_not_exit_1():
+    edit(write_minimal("a") / "app.py", "names.EVENT", "1 / 0")
+    result = faultline("demo", "--rehearse", "--only", "./a")
+    assert result.returncode == 4
+    assert "a/app.py:5" in result.stdout
+
+
+@pytest.mark.exhaustive
+def test_matrix_saves_its_results_in_the_pack():
+    pack = write_minimal("a")
+    assert faultline("matrix", "./a", "--save", "--scale", "1").returncode == 0
+    assert json.loads((pack / "effects.json").read_text())["cure"] == ["bug=false"]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("command", ["pair", "meta"])
+def test_scaffold_has_the_expected_verdicts(command):
+    result = faultline(command, str(write_template("shop")), "--seed", "7")
+    assert result.returncode == 0, result.stdout + result.stderr
