@@ -224,7 +224,7 @@ def _trigger_option_errors(key: str, fault: Fault, *, at_failpoint: bool) -> Ite
         yield f"{key}.on: a 'delay' fault requires a failpoint trigger"
     if not at_failpoint and fault.hold:
         yield f"{key}.hold: requires a failpoint trigger"
-    if not 0 <= fault.hold < fault.nth and fault.hold is not True:
+    if fault.hold and fault.hold is not True and not 0 < fault.hold < fault.nth:
         yield f"{key}.hold: expected `true`, or a number less than `nth` ({fault.nth}), not {fault.hold}"
     if not at_failpoint and fault.where and fault.do not in RESPONSE_FAULTS:
         yield f"{key}.where: requires a failpoint trigger, unless the fault is 'drop_response' or 'hold_response'"

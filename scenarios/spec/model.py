@@ -124,7 +124,7 @@ class OriginalReport(SpecTable, frozen=True):
     real_world: tuple[str, ...] = ()
 
 
-class SettingSpec(SpecTable, frozen=True, kw_only=True):
+class SettingSpec(SpecTable, frozen=True):
     """A `[[toggle]]` table: one setting, with its values in the `broken` and `fixed` variants.
 
     Attributes:
@@ -142,7 +142,7 @@ class SettingSpec(SpecTable, frozen=True, kw_only=True):
     """
 
     name: str
-    values: tuple[str, ...] = ()
+    values: tuple[str, ...]
     broken: str
     fixed: str = msgspec.field(name="canonical")
     help: str = ""
@@ -293,6 +293,9 @@ def check_spec(text: str, file: str) -> SpecCheck:
     except DocumentError as error:
         return SpecCheck(file, None, (Problem(file, error.line, "", error.reason + _syntax_hint(error, text)),))
     spellings = apply_aliases(document)
+    for setting in document["toggle"] if isinstance(document.get("toggle"), list) else ():
+        if isinstance(setting, dict):
+            setting.setdefault("values", [])  # see `_with_default_values`
     errors = list(islice(number_errors(document), ERRORS_SHOWN_MAX))
     spec = None
     if not errors:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:  # the dashboard imports this module before its first frame, a
     from scenarios.spec.model import IncidentSpec
 
 HARMFUL_MAX = 2
-_LETTERS = "abcdefgh"
+CAUSES_MAX = 4
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -54,13 +54,13 @@ class Questions(msgspec.Struct, frozen=True):
 
 def letter_of(index: int) -> str:
     """Return an option's letter. It is lowercase because users may press it, and `A` restarts the incident."""
-    return _LETTERS[index]
+    return "abcdefgh"[index]
 
 
 def build_questions(spec: IncidentSpec) -> Questions:
     """Build the questions. The fixes are the right one, at most one partial mitigation, and a few harmful actions."""
     drill = spec.drill
-    diagnoses = sorted(drill.diagnoses, key=lambda diagnosis: not diagnosis.right)[: len(_LETTERS)]
+    diagnoses = sorted(drill.diagnoses, key=lambda diagnosis: not diagnosis.right)[:CAUSES_MAX]
     causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in diagnoses)
     fixes = (
         _answer(next(iter(drill.fixing_actions), "") or _describe_fixed_variant(spec), right=True),
@@ -68,7 +68,7 @@ def build_questions(spec: IncidentSpec) -> Questions:
     )
     questions = Questions(
         objective=spec.report.task,
-        alerts=drill.alert_descriptions,
+        alerts=drill.alert_descriptions or tuple(alert.name for alert in drill.alert_rules),
         causes=_ordered_by_hash(causes),
         fixes=_ordered_by_hash(fixes),
     )

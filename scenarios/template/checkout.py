@@ -27,7 +27,7 @@ async def submit_cart(process: Process, orders: RpcClient, cart: dict[str, Any])
     for attempt in range(1, ATTEMPTS_MAX + 1):
         if attempt > 1:
             await asyncio.sleep(process.args["backoff_ms"] / 1000)
-            process.trace("request.retried", cart=cart["cart"], attempt=attempt)
+            process.trace("request.retry", cart=cart["cart"], attempt=attempt)
 
         # The history records each request, and then its outcome: ok, fail (no effect) or info (unknown).
         index = process.history.invoke("create_order", cart)

@@ -73,7 +73,7 @@ def test_config_file_adds_packs_relative_to_itself_and_the_variable_overrides_it
     write_minimal("two", "two")
     Path("config/faultline/config.toml").write_text(f'packs = ["team", "{tmp_path}/two"]')
     assert list(listed(capsys)[0])[24:] == ["one", "two"]
-    assert [item.value for item in complete_incident(None, None, "on")] == ["one"]
+    assert [item.value for item in complete_incident(None, None, "tw")] == ["two"]
     monkeypatch.setenv("FAULTLINE_PACKS", f"{os.pathsep}two{os.pathsep}")
     assert list(listed(capsys)[0])[24:] == ["two"]
 
@@ -91,7 +91,7 @@ def test_broken_and_clashing_packs_leave_the_others_usable(monkeypatch, capsys):
     write_minimal("packs/a", "good")
     write_minimal("packs/b", "good")
     (write_minimal("packs/c") / "incident.toml").write_text("oops")
-    (write_minimal("packs/d", "crashes") / "app.py").write_text("raise SystemExit(1)")
+    (write_minimal("packs/d", "unloadable") / "app.py").write_text("raise SystemExit(1)")
     monkeypatch.setenv("FAULTLINE_PACKS", f"packs{os.pathsep}missing")
     entries, err = listed(capsys, 2)
     assert entries["good"]["path"].endswith("packs/a")
@@ -101,7 +101,7 @@ def test_broken_and_clashing_packs_leave_the_others_usable(monkeypatch, capsys):
     assert run(["demo", "--list"]) == 0
     out, err = capsys.readouterr()
     assert " good " in out
-    assert "crashes" not in out
+    assert "unloadable" not in out
     assert "packs/d/app.py:1" in err
 
 

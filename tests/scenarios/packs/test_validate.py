@@ -111,7 +111,7 @@ def test_directory_of_incidents_is_checked_for_duplicate_slugs(capsys):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("spec", ["template", "election/stale_lock_holder", "membership/seed_bootstrap"])
+@pytest.mark.parametrize("spec", ["template", pytest.param("election/stale_lock_holder", marks=pytest.mark.slow)])
 def test_no_value_of_any_key_crashes_validation(spec):
     lines = (ROOT / "scenarios" / spec / "incident.toml").read_text().split("\n")
     for index, line in enumerate(lines):

@@ -14,8 +14,8 @@ from tests.scenarios.spec.test_model import TEXT
 @pytest.mark.parametrize(
     ("old", "new", "said"),
     [
-        ('headline = "One', 'headlin = "One', "demo: object contains unknown field `headlin`"),
-        ('right = "all ten"', "", "demo: object missing required field `right`"),
+        ('headline = "One', 'headlin = "One', "demo.headlin: unknown key"),
+        ('right = "all ten"', "", "demo.correct: missing required key"),
         ('column = "charges"', 'colum = "charges"', "demo.counter.colum: unknown key"),
         (
             'column = "charges"',

@@ -46,7 +46,11 @@ def _question_step(view: IncidentView, incident: IncidentDetails, ui: UiState, w
     question = incident.questions
     if question.headline:
         return _with_blank_lines([*_question_texts(incident, width), *_answers(question.outcomes, width)], height - 1)
-    requirement = _text(question.objective, "title", width, lead="Requirement: ")
+    requirement = (
+        _text(question.objective, "title", width, lead="Requirement: ")
+        if question.objective
+        else _text(incident.title, "title", width)
+    )
     alerts = [row for alert in question.alerts for row in _text(alert, "warn", width, lead="▲ ")]
     return _with_blank_lines(
         [requirement, alerts, [_line("What is the root cause?", "title")], *_answers(question.causes, width)], height
@@ -66,7 +70,8 @@ def _broken_run_step(view: IncidentView, incident: IncidentDetails, ui: UiState,
 
 def _fixes_step(view: IncidentView, incident: IncidentDetails, ui: UiState, width: int, height: int) -> Lines:
     """Lay out the root cause and the candidate fixes."""
-    cause_lines = [_line("Root cause:", "dim"), *_correct_answers(incident.questions.causes, width)]
+    causes = _correct_answers(incident.questions.causes, width)
+    cause_lines = [_line("Root cause:", "dim"), *causes] if causes else []
     if incident.questions.outcome_question:
         cause_lines = [
             *_text(incident.questions.outcome_question, "dim", width),
@@ -133,8 +138,8 @@ def _changed_settings(view: IncidentView, width: int, label: str) -> Lines:
 
 
 def _correct_cause(incident: IncidentDetails, width: int) -> Lines:
-    cause = next(answer.text for answer in incident.questions.causes if answer.right)
-    return _text(cause, "dim", width, lead="   Cause: ")
+    cause = next((answer.text for answer in incident.questions.causes if answer.right), "")
+    return _text(cause, "dim", width, lead="   Cause: ") if cause else []
 
 
 # ---- texts -----------------------------------------------------------------------------------------------------------
