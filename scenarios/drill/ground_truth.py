@@ -14,9 +14,10 @@ import msgspec
 _FILLER_WORDS = frozenset(
     re.findall(
         r"\w+",
-        """a account an and at between client customer from host id instance is it job key leader link member node
-        number on order payment process product purchase release replica request scheduler server service the to
-        transaction transfer user was worker""",
+        """a account address an and at between cart client customer database event from host id instance intent ip
+        is it job key leader link member node number on order page payment process product purchase
+        release replica request scheduler server service shard the to transaction transfer url user
+        visitor was worker""",
     )
 )
 
@@ -72,5 +73,5 @@ def matches_detail(answer: str, details: Iterable[str]) -> bool:
 
 
 def _split_words(text: str) -> set[str]:
-    words = re.findall(r"[^\W_]+", text.casefold())
+    words = re.findall(r"\d+(?:\.\d+)+|[^\W_]+", text.casefold())  # an IP address is one word
     return {word.lstrip("0") or "0" if word.isdigit() else word for word in words}

@@ -12,19 +12,6 @@ from scenarios.spec.diagnoses import Diagnosis, build_diagnoses, diagnosis_error
 from scenarios.spec.parts import SpecTable, duplicate_errors
 
 FAULTED: Final = "faulted"  # the value of `gap` that stands for every process that a fault interrupted
-# Standard key -> released key, for `[drill]` and `[[drill.alert]]`. A spec may use either.
-DRILL_KEY_ALIASES: Final = {
-    "alert_descriptions": "alerts",
-    "baseline": "before",
-    "evidence_logs": "shown_by",
-    "fixing_actions": "right_actions",
-    "mitigating_actions": "relieving",
-    "harmful_actions": "harmful",
-    "key_evidence": "telltale",
-    "target_ack_s": "par_detect_s",
-    "target_recover_s": "par_recover_s",
-}
-ALERT_KEY_ALIASES: Final = {"message": "say", "for_s": "lasting_s"}
 
 
 class ServedMetric(SpecTable, frozen=True):

@@ -16,7 +16,10 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load_incident, load_specs
+from scenarios.drill.ground_truth import matches_detail
+from scenarios.drill.observer import observe_run
 from scenarios.drill.scoring import SERVED_MIN
+from scenarios.drill.truth_resolver import find_ground_truth
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.records import Records
 from scenarios.spec.model import IncidentSpec
@@ -107,6 +110,19 @@ def test_broken_run_pages_and_fixed_run_does_not(card: IncidentSpec, real_runs: 
     assert [
         watch.fired for watch in replay_alerts(card.drill.alert_rules, cured, usual) if watch.fired is not None
     ] == []
+
+
+@each_pair
+def test_broken_run_has_drill_evidence_details_and_impact(card: IncidentSpec, real_runs: RealRuns) -> None:
+    outcome = real_runs.outcome(card.slug, "broken")
+    truth = find_ground_truth(card, outcome)
+    visible_lines = observe_run(Path(outcome.run_dir), card).lines
+    assert 2 <= sum(map(len, truth.evidence.values())) < len(visible_lines) / 2
+    assert truth.examples
+    assert truth.impact
+    assert card.drill.detail is not None
+    assert bool(truth.details) == (card.drill.detail.answer != "release")
+    assert all(matches_detail(detail, truth.details) for detail in truth.details)
 
 
 @each_card

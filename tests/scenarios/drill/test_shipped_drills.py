@@ -1,0 +1,95 @@
+"""Every shipped incident has complete drill content, and its menu of diagnoses does not reveal the right one."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+
+from scenarios.catalog import incident_file, load_specs
+
+SPECS = load_specs()
+TEXT_CHARS_MAX = 66  # what the diagnosis dialog shows on one line of an 80-column terminal
+each_spec = pytest.mark.parametrize("spec", SPECS, ids=lambda spec: spec.slug)
+
+
+def word_stems(text: str) -> set[str]:
+    return {word[:5].lower() for word in re.findall(r"[A-Za-z][a-z]{3,}", text)}
+
+
+def count_wins(measure) -> float:
+    """Return how many incidents a trainee is expected to get right by choosing the text with the highest measure."""
+    wins = 0.0
+    for spec in SPECS:
+        values = [measure(spec, diagnosis.text) for diagnosis in spec.drill.diagnoses]
+        if measure(spec, spec.drill.root_cause.text) == max(values):
+            wins += 1 / values.count(max(values))
+    return wins
+
+
+def count_alert_words(spec, text: str) -> int:
+    alerts = " ".join(f"{alert.name} {alert.message}" for alert in spec.drill.alert_rules)
+    return len(word_stems(text) & word_stems(alerts))
+
+
+def count_setting_words(spec, text: str) -> int:
+    return len(word_stems(text) & word_stems(" ".join(setting.name for setting in spec.settings)))
+
+
+def count_shared_words(spec, text: str) -> int:
+    others = (diagnosis.text for diagnosis in spec.drill.diagnoses if diagnosis.text != text)
+    return sum(len(word_stems(text) & word_stems(other)) for other in others)
+
+
+@each_spec
+def test_wrong_diagnoses_are_numerous_explained_and_similar_in_length(spec):
+    diagnoses = spec.drill.diagnoses
+    lengths = [len(diagnosis.text) for diagnosis in diagnoses]
+    assert len({diagnosis.text for diagnosis in diagnoses}) == len(diagnoses) >= 7
+    assert all(diagnosis.why_not for diagnosis in diagnoses if not diagnosis.right)
+    assert max(lengths) <= min(TEXT_CHARS_MAX, 1.6 * min(lengths))
+
+
+@pytest.mark.parametrize(
+    "measure",
+    [
+        pytest.param(lambda spec, text: len(text), id="longest"),
+        pytest.param(lambda spec, text: -len(text), id="shortest"),
+        pytest.param(lambda spec, text: len(text.split()), id="most words"),
+        pytest.param(count_alert_words, id="echoes the alert"),
+        pytest.param(count_setting_words, id="echoes the settings"),
+        pytest.param(count_shared_words, id="echoes the other diagnoses"),
+    ],
+)
+def test_wording_does_not_identify_the_right_diagnosis(measure):
+    # With eight choices, chance gives 3 of 24, with a standard deviation of 1.6.
+    assert count_wins(measure) <= len(SPECS) / 4
+
+
+@each_spec
+def test_drill_has_every_optional_table(spec):
+    drill = spec.drill
+    assert all((drill.trigger, drill.service, drill.impact, drill.detail, drill.evidence, drill.action_items))
+    assert drill.service.metric is not None
+    described = {process for component in drill.service.components for process in component.processes}
+    assert described >= {process.name for process in spec.processes}
+
+
+@each_spec
+def test_action_items_cover_the_minimal_fix(spec):
+    minimal_fix = json.loads(incident_file(spec.slug, "effects.json").read_text())["cure"]
+    assert set(minimal_fix) <= {setting for item in spec.drill.action_items for setting in item.settings}
+
+
+@each_spec
+def test_harmful_setting_is_recommended_only_as_part_of_a_fix(spec):
+    effects = json.loads(incident_file(spec.slug, "effects.json").read_text())
+    unmitigated = effects["untouched"]
+    harmful = {
+        measured["settings"][0]
+        for measured in effects["alone"]
+        if measured["violations"] > 1.25 * unmitigated["violations"] or measured["served"] < 0.8 * unmitigated["served"]
+    }
+    for item in spec.drill.action_items:
+        assert harmful.isdisjoint(item.settings) or set(effects["cure"]) <= set(item.settings)
