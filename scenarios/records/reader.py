@@ -31,7 +31,7 @@ from cluster.text.documents import DocumentError, check_json_structure
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX, RUN_FILE_LINES_MAX
 from scenarios.record_writer import GENESIS_HASH, LINE_BYTES_MAX, digest
-from scenarios.records.outcome import Evidence
+from scenarios.records.outcome import Evidence, fault_name
 from scenarios.records.version import check_version
 
 # (phase, is a delay) of the log lines that show a fault took effect. A failpoint delay logs only hits.
@@ -139,6 +139,13 @@ class Records:
     def fault_log(self) -> list[Line]:
         """Return the lines of `faults.jsonl`, which `scenarios.faults.log` describes."""
         return list(self._lines("faults.jsonl"))
+
+    def fault_injected(self, kind: str = "") -> bool:
+        """Return whether a fault of this type, such as "latency", took effect. By default, any type counts."""
+        return any(
+            kind in ("", line["do"], fault_name(line["do"])) and (line["phase"], line["do"] == "delay") in _IN_EFFECT
+            for line in self.fault_log()
+        )
 
     def manual_action_log(self) -> tuple[str, ...]:
         """Return the user's manual actions in order, such as "set fencing=on" and "pause w1"."""

@@ -26,7 +26,7 @@ def check(records: Records, params: RunParams) -> OracleResult:
     return OracleResult(
         violations=tuple(violations),
         # If one of these is false, the run did not test the failure, and its verdict is VACUOUS.
-        coverage={"the order service was paused": bool(records.pauses("orders")), "a request timed out": timeouts > 0},
+        coverage={"the order service was paused": records.fault_injected("pause"), "a request timed out": timeouts > 0},
         # PASS also requires these.
         finished={"every cart was confirmed": confirmed == len(carts)},
         metrics={"timeouts": timeouts},

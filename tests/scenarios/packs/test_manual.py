@@ -1,0 +1,72 @@
+"""The examples and API names in docs/new-incident.md and docs/kit.md are real."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from scenarios.kit import rpc
+from scenarios.kit.history import History
+from scenarios.kit.ledger import Ledger
+from scenarios.kit.process import Process
+from scenarios.packs.scaffold import TEMPLATE
+from scenarios.records import Records
+from tests.scenarios.packs.samples import ROOT, faultline
+from tui.cli import run
+
+TUTORIAL = (ROOT / "docs/new-incident.md").read_text(encoding="utf-8")
+KIT = (ROOT / "docs/kit.md").read_text(encoding="utf-8")
+
+
+def code_blocks(page: str, language: str) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
+
+
+def write_tutorial(*more_tables: str) -> str:
+    """Write each block of the tutorial to the file that its first line names."""
+    Path("oversell").mkdir()
+    for block in (*code_blocks(TUTORIAL, "(?:toml|python)"), *(f"# incident.toml\n{text}" for text in more_tables)):
+        with Path("oversell", block.split()[1]).open("a") as file:
+            file.write(block)
+    return "./oversell"
+
+
+def test_examples_are_valid_or_from_the_template():
+    assert run(["validate", write_tutorial(*code_blocks(KIT, "toml"))]) == 0
+    (case,) = code_blocks(KIT, "python")
+    assert case in (TEMPLATE / "workload.py").read_text()
+
+
+@pytest.mark.processes
+@pytest.mark.exhaustive
+def test_tutorial_gives_the_documented_verdicts():
+    path = write_tutorial()
+    pair = json.loads(faultline("pair", path, "--json").stdout)
+    assert (pair["good"], len(pair["broken"]["alerts"]), pair["canonical"]["alerts"]) == (True, 1, [])
+    healthy = json.loads(faultline("run", path, "--without", "faults", "--json").stdout)
+    assert (healthy["verdict"], healthy["violations"]["count"]) == ("VACUOUS", 0)
+
+
+@pytest.mark.parametrize(
+    ("prefix", "owner"),
+    [
+        ("process", Process),
+        ("process.history", History),
+        ("ledger", Ledger),
+        ("records", Records),
+        ("rpc", rpc),
+        ("client", rpc.RpcClient),
+    ],
+)
+def test_documented_members_exist(prefix, owner):
+    members = re.findall(rf"`(?:await )?{re.escape(prefix)}\.(\w+)(?:\(([\w, *]*)\))?`", KIT)
+    assert members
+    for name, parameters in members:
+        assert hasattr(owner, name) or f"self.{name} = " in inspect.getsource(owner)
+        if parameters:
+            actual = [name for name in inspect.signature(getattr(owner, name)).parameters if name != "self"]
+            assert len(parameters.split(",")) <= len(actual)
