@@ -19,6 +19,8 @@ _MARKDOWN_BLOCK_START: Final = r"\A(\d*)((?<=\d)[.)](?= |\Z)|(?<!\d)[-+=])"
 # `#` starts an entity, `;` a statement, `<` and `&` HTML, `%%` a directive, `$$` a formula, and a backtick starts
 # Markdown or ends a fence.
 _MERMAID_SYNTAX: Final = r"[#;<&`]|%(?=%)|(?<=%)%|\$|(?:(?<=wrap)|(?<=\bfa)|(?<=\bfa[bklrs])):"
+# A spreadsheet ignores leading spaces and quotes, accepts full-width signs, and in many locales splits cells at ";".
+_CSV_FORMULA_START: Final = r"(?:\A|(?<=;))(?=[\s\"\u200b-\u200d\ufeff]*+[=+\-@\uff1d\uff0b\uff0d\uff20])"
 
 
 def escape_controls(text: str) -> str:
@@ -48,6 +50,11 @@ def markdown_code(text: str) -> str:
     delimiter = "`" * (1 + max(map(len, re.findall("`+", line)), default=0))
     padding = " " if "`" in line else ""
     return f"{delimiter}{padding}{line}{padding}{delimiter}"
+
+
+def escape_csv_cell(text: str) -> str:
+    """Make text one line that a spreadsheet does not evaluate, by putting an apostrophe before a formula."""
+    return re.sub(_CSV_FORMULA_START, "'", escape_line(text))
 
 
 def escape_mermaid(text: str) -> str:

@@ -1,7 +1,6 @@
-"""The debrief after a drill: root cause, timeline and follow-up actions, as text and as a post-mortem draft.
+"""The statements that the debrief screen, the text report and the post-mortem make about a drill, as plain text.
 
-Numbers come from the drill's log and score, and explanations from the incident spec. The post-mortem marks the parts
-that the trainee has to write with TODO.
+Numbers come from the drill's log and score, and explanations from the incident spec.
 
 A batch is one run of the service's workload; it is clean if it had no violations and served enough requests. A release
 is a setting change that the trainee did not make. The served share is the completed work relative to the fixed variant.
@@ -9,62 +8,107 @@ is a setting change that the trainee did not make. The served share is the compl
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster.text.escaping import escape_markdown, markdown_code
 from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
-from scenarios.drill.effects import SERVED_TOLERANCE
+from scenarios.drill.effects import SERVED_TOLERANCE, Effects
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.scoring import (
-    HINT_COST,
-    IMPACT_PART,
-    MAX_POINTS,
-    PART_NAMES,
+from scenarios.drill.impact_units import ImpactMeter, format_count, impacted_batches
+from scenarios.drill.log import (
+    RECOVERY_BATCHES,
     SERVED_MIN,
+    ActionRecord,
     BatchResult,
     DrillLog,
-    Score,
-    describe_batch,
+    current_pins,
     format_violations,
-    preventable_batches,
 )
+from scenarios.drill.rating import Rating
+from scenarios.drill.score import (
+    ACK_PART,
+    DIAGNOSIS_PART,
+    EVIDENCE_PART,
+    HINT_COST,
+    IMPACT_PART,
+    PART_NAMES,
+    RECOVERY_PART,
+    Assessment,
+    Score,
+)
+from scenarios.drill.scoring import RECOVERY_TARGET_FACTOR, preventable_batches
+from scenarios.drill.targets import target_times
 from scenarios.records import MANUAL_TRIGGER, Records, RecordsDamaged
 from scenarios.records.outcome import AlertFired, fault_name
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec
 
 NO_ALERT = "no alert fired"
+_DETAILS_SHOWN_MAX = 5
+_ASSESSMENT_TEXTS = {
+    Assessment.HELPFUL: "helpful",
+    Assessment.ROLLBACK: "rollback",
+    Assessment.REPEATED: "value used before",
+    Assessment.NEEDLESS: "needless",
+    Assessment.HARMFUL: "harmful",
+    Assessment.WRONG_REPAIR: "wrong repair",
+}
 
 
-def build_timeline(log: DrillLog) -> list[tuple[float, str]]:
-    """Return the timeline as (seconds, text): pages, actions, batches, releases and instructor remarks."""
-    events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in _pages(log)]
+# ---- events
+
+
+class ReleaseEvent(NamedTuple):
+    """Settings that were released together. Unless `is_trigger`, they did not start the incident."""
+
+    at_s: float
+    settings: tuple[str, ...]
+    is_trigger: bool
+    is_unrelated: bool
+
+
+def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[float, str]]:
+    """Return the pages, actions, batches, releases and remarks as (seconds, text). `drill` supplies the impact unit."""
+    meter = ImpactMeter() if drill is None else ImpactMeter.for_drill(log, drill)
+    events = [(alert.at_s, f"PAGE {alert.name}: {alert.message}") for alert in list_pages(log)]
     events += [(record.at_s, record.description) for record in log.actions]
-    events += [(batch.ended_s, f"batch {batch.number}: {describe_batch(batch)}") for batch in log.batches]
-    events += _releases(log)
+    events += [(batch.ended_s, f"batch {batch.number}: {meter.describe_batch(batch)}") for batch in log.batches]
+    events += [(release.at_s, describe_release(log, release)) for release in list_releases(log)]
     events += [(remark.at_s, f"instructor {remark.kind}: {remark.text}") for remark in log.remarks]
     return sorted(events, key=lambda event: event[0])
 
 
-def _releases(log: DrillLog) -> Iterator[tuple[float, str]]:
-    """Yield the releases of the change log, marked as unrelated to the incident or as its trigger."""
-    harmless = {release.setting for release in log.plan.releases}
+def list_releases(log: DrillLog) -> list[ReleaseEvent]:
+    """Return the releases of the change log. Those that the plan added as decoys are unrelated to the incident."""
+    decoys = {release.setting for release in log.plan.releases}
     incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
-    harmful: dict[float, list[str]] = {}
+    groups: dict[tuple[float, bool], list[str]] = {}
     for change in list_changes(log.batches, log.actions):
-        if change.author == "release" and change.text in harmless:
-            yield change.at_s, f"release: {change.text} (unrelated to the incident)"
-        elif change.author == "release":
-            harmful.setdefault(change.at_s, []).append(change.text)
-    for at_s, settings in harmful.items():
-        yield at_s, f"release: {', '.join(settings)}{' (triggered the incident)' if at_s == incident_start_s else ''}"
+        if change.author == "release":
+            groups.setdefault((change.at_s, change.text in decoys), []).append(change.text)
+    return [
+        ReleaseEvent(at_s, tuple(settings), not is_decoy and at_s == incident_start_s, is_decoy)
+        for (at_s, is_decoy), settings in groups.items()
+    ]
 
 
-def _pages(log: DrillLog) -> Iterator[AlertFired]:
+def name_releases(log: DrillLog, release: ReleaseEvent) -> str:
+    """Name releases with their settings. Drills under rules 1 had no release ids."""
+    if log.rules == 1:
+        return f"release: {', '.join(release.settings)}"
+    names = ", ".join(f"{log.plan.release_id(setting)}: {setting}" for setting in release.settings)
+    return f"{'release' if len(release.settings) == 1 else 'releases'} {names}"
+
+
+def describe_release(log: DrillLog, release: ReleaseEvent) -> str:
+    if release.is_unrelated:
+        return f"{name_releases(log, release)} (unrelated to the incident)"
+    return f"{name_releases(log, release)}{' (started the incident)' if release.is_trigger else ''}"
+
+
+def list_pages(log: DrillLog) -> Iterator[AlertFired]:
     """Yield the alerts, skipping repeats of one alert unless a clean batch lies between them."""
     clean_s = [batch.ended_s for batch in log.batches if batch.clean]
     last: dict[str, float] = {}
@@ -74,24 +118,42 @@ def _pages(log: DrillLog) -> Iterator[AlertFired]:
         last[alert.name] = alert.at_s
 
 
-def format_points(score: Score) -> str:
-    """Format the points earned and available for each part of the score."""
-    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{maximum}" for name, maximum in MAX_POINTS.items()]
-    return " · ".join([*parts, f"hints −{HINT_COST * score.hints}"] if score.hints else parts)
+def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
+    """Return the faults that the spec injected into a batch, such as "pause w1". The lab drill has none to list."""
+    if not batch.run_dir:
+        return ()
+    try:
+        landed = [
+            line
+            for line in Records(Path(batch.run_dir)).fault_log()
+            if line.get("phase") == "landed" and line.get("on") != MANUAL_TRIGGER
+        ]
+        return tuple(dict.fromkeys(f"{fault_name(line['do'])} {line['target']}" for line in landed))
+    except RecordsDamaged:
+        return ()
+
+
+def last_note(log: DrillLog) -> str:
+    """Return the trainee's last note, or ""."""
+    return next((record.action.argument for record in reversed(log.actions) if record.action.verb == Verb.NOTE), "")
+
+
+# ---- diagnosis and evidence
 
 
 def describe_evidence(log: DrillLog) -> str:
-    """Describe the pinned log files and the files that show the root cause."""
-    pinned = dict.fromkeys(record.action.argument for record in log.actions if record.action.verb == Verb.PIN)
-    evidence_files = sorted(
-        {file for batch in log.batches if batch.affected for file in batch.evidence_files if "/" in file}
-    )
-    shown = f"; relevant logs: {', '.join(evidence_files)}" if evidence_files else ""
-    return f"pinned {', '.join(pinned) or 'nothing'}{shown}"
+    """Describe the pins and the log files that show the root cause."""
+    affected = [batch for batch in log.batches if batch.affected]
+    files = {file for batch in affected for file in batch.truth.evidence}
+    files = files or {file for batch in affected for file in batch.evidence_files if "/" in file}
+    shown = f"; relevant logs: {', '.join(sorted(files))}" if files else ""
+    return f"pinned {', '.join(current_pins(log.actions)) or 'nothing'}{shown}"
 
 
 def describe_key_signal(spec: IncidentSpec) -> str:
-    return f"Key signal: {' '.join(spec.drill.key_evidence.split())}."
+    """Return the observation that identifies the root cause as a sentence, or "" if the spec has none."""
+    signal = " ".join(spec.drill.key_evidence.split()).removesuffix(".")
+    return f"Key signal: {signal}." if signal else ""
 
 
 def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
@@ -106,15 +168,14 @@ def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
     )
 
 
-def describe_changed_settings(log: DrillLog, spec: IncidentSpec) -> list[str]:
-    """Return the last value of each setting that the trainee changed, with its help text, as Markdown."""
-    helps = {toggle.name: toggle.help for toggle in spec.settings}
-    last = {
-        record.action.argument.partition("=")[0]: record.action.argument
-        for record in log.actions
-        if record.action.verb == Verb.MITIGATE
-    }
-    return [f"{markdown_code(setting)}: {escape_markdown(helps.get(name, ''))}" for name, setting in last.items()]
+def format_details(details: Sequence[str]) -> str:
+    """List the accepted answers to a detail question, or the first few of many."""
+    shown = ", ".join(details[:_DETAILS_SHOWN_MAX])
+    hidden = len(details) - _DETAILS_SHOWN_MAX
+    return f"{shown} and {hidden:,} more" if hidden > 0 else shown
+
+
+# ---- changes
 
 
 class ObservedEffect(NamedTuple):
@@ -162,108 +223,188 @@ class ObservedEffect(NamedTuple):
         return f", {shares} served" if min(self.served_before, self.served_after) < SERVED_MIN else ""
 
 
+class ChangeGroup(NamedTuple):
+    """The trainee's setting changes that first applied to the same batch, and the batches that show their effect."""
+
+    records: tuple[ActionRecord, ...]
+    before: BatchResult | None
+    after: BatchResult | None
+
+    @property
+    def effect(self) -> ObservedEffect:
+        """The effect in violations."""
+        return ObservedEffect(
+            tuple(record.action.argument for record in self.records),
+            self.before.violations if self.before is not None else None,
+            self.after.violations if self.after is not None else None,
+            self.before.served if self.before is not None else 1.0,
+            self.after.served if self.after is not None else 1.0,
+        )
+
+    def describe(self, meter: ImpactMeter) -> str:
+        """Describe the effect: `10 orders charged twice (batch 3) → clean (batch 4)`."""
+        if self.after is None:
+            return "effect unknown: no requests ran after the change"
+        batches = [batch for batch in (self.before, self.after) if batch is not None]
+        return " → ".join(f"{meter.describe_batch(batch)} (batch {batch.number})" for batch in batches)
+
+
+def group_changes(log: DrillLog) -> list[ChangeGroup]:
+    """Group the trainee's setting changes by the first batch that ran with them."""
+    affected = log.valid_affected
+    records: dict[int, list[ActionRecord]] = {}
+    for record in log.actions:
+        if record.action.verb == Verb.MITIGATE:
+            records.setdefault(sum(batch.began_s < record.effective_s for batch in affected), []).append(record)
+    groups = []
+    for index, group in sorted(records.items()):
+        earlier = affected[:index]
+        # A batch that was still running may show part of the effect. Prefer the one before it, unless that batch
+        # lacks the previous group's changes, whose effect would then be attributed to this group.
+        if len(earlier) > 1 and earlier[-1].ended_s > group[0].effective_s and index - 1 not in records:
+            earlier.pop()
+        after = affected[index] if index < len(affected) else None
+        groups.append(ChangeGroup(tuple(group), earlier[-1] if earlier else None, after))
+    return groups
+
+
 def measure_effects(log: DrillLog) -> list[ObservedEffect]:
     """Return the effect of each setting change, grouped by the first batch that ran with it."""
-    affected = [batch for batch in log.batches if batch.affected and not batch.invalid]
-    effects: dict[int, ObservedEffect] = {}
-    for record in (record for record in log.actions if record.action.verb == Verb.MITIGATE):
-        after = next((batch for batch in affected if batch.began_s >= record.effective_s), None)
-        before = next((batch for batch in reversed(affected) if batch.ended_s <= record.at_s), None)
-        number = after.number if after is not None else 0
-        if number in effects:
-            effects[number] = effects[number]._replace(settings=(*effects[number].settings, record.action.argument))
-            continue
-        effects[number] = ObservedEffect(
-            (record.action.argument,),
-            before.violations if before is not None else None,
-            after.violations if after is not None else None,
-            before.served if before is not None else 1.0,
-            after.served if after is not None else 1.0,
+    return [group.effect for group in group_changes(log)]
+
+
+def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None, str]:
+    """Return the measured effect of a change on its own, if there is one, and a note on the requests served."""
+    for measurement in effects.single_settings if effects is not None else ():
+        if effects is not None and measurement.settings == settings:
+            return effects.classify(measurement), effects.describe_served(measurement)
+    return None, ""
+
+
+def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
+    """Return the score's assessment of a change, and its measured effect on its own; "" if neither is known."""
+    assessed = [
+        _ASSESSMENT_TEXTS[change.assessment]
+        for change in drill.score.changes
+        if drill.log.actions[change.action] is record
+    ]
+    rating, served_note = rate_setting(drill.effects, record.action.argument)
+    if rating is Rating.PART_OF_FIX:
+        assessed.append(rating.text)
+    elif rating is not None:
+        assessed.append(f"on its own: {rating.text}{f' ({served_note})' if served_note else ''}")
+    return "; ".join(assessed)
+
+
+# ---- score
+
+
+class PartExplanation(NamedTuple):
+    """One part of a score, with the reason for its points."""
+
+    name: str
+    points: float
+    maximum: int
+    reason: str
+
+
+def format_points(score: Score) -> str:
+    """Format the points earned and available for each part of the score, and the penalties."""
+    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{maximum}" for name, maximum in score.max_points.items()]
+    if score.penalties:
+        parts.append(f"penalties −{sum(penalty.points for penalty in score.penalties):g}")
+    elif score.hints:
+        parts.append(f"hints −{HINT_COST * score.hints}")
+    return " · ".join(parts)
+
+
+def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
+    """Explain each part of the score: by its deductions if it has any, and otherwise by what the trainee did."""
+    score = drill.score
+    explanations = []
+    for part, maximum in score.max_points.items():
+        deductions = [deduction for deduction in score.deductions if deduction.part == part]
+        reason = "; ".join(
+            f"{deduction.text} (−{deduction.points:g})" if len(deductions) > 1 else deduction.text
+            for deduction in deductions
         )
-    return list(effects.values())
+        reason = reason or _describe_part(part, drill, spec.drill)
+        explanations.append(PartExplanation(PART_NAMES[part], score.parts[part], maximum, reason))
+    return explanations
 
 
-def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
-    """Return the faults that the spec injected into a batch, such as "pause w1". The lab drill has none to list."""
-    if not batch.run_dir:
-        return ()
-    try:
-        landed = [
-            line
-            for line in Records(Path(batch.run_dir)).fault_log()
-            if line.get("phase") == "landed" and line.get("on") != MANUAL_TRIGGER
-        ]
-        return tuple(dict.fromkeys(f"{fault_name(line['do'])} {line['target']}" for line in landed))
-    except RecordsDamaged:
-        return ()
+def explain_penalties(drill: SavedDrill) -> list[tuple[float, str]]:
+    """Return the points and the reason of everything that is subtracted from the sum of the parts."""
+    score = drill.score
+    if drill.log.rules == 1 and score.hints:
+        return [(HINT_COST * score.hints, format_count(score.hints, "hint"))]
+    return [(penalty.points, penalty.text) for penalty in score.penalties]
+
+
+def describe_comparability(drill: SavedDrill) -> str:
+    """Return why a score cannot be compared with others under the same rules, or "" if it can."""
+    if not drill.ended:
+        return "the drill was interrupted"
+    if drill.log.has_injected_fault:
+        return "an instructor injected a fault"
+    return drill.score.incomparable_reason
+
+
+def _describe_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
+    log = drill.log
+    score = drill.score
+    times = score.times
+    ack_target_s, recovery_target_s = _targets(log, spec)
+    if part == IMPACT_PART:
+        return describe_impact(log, score, spec)
+    if part == RECOVERY_PART:
+        if not score.recovered:
+            return f"not recovered: needs {RECOVERY_BATCHES} consecutive clean batches"
+        if not log.alerts:
+            return f"the service was healthy at the end, and {NO_ALERT}"
+        return _format_time_and_target("mitigated", times.recover_s, recovery_target_s)
+    if part == DIAGNOSIS_PART:
+        if not score.is_diagnosis_correct:
+            return "wrong root cause" if score.diagnosis else "no diagnosis"
+        return "correct root cause and detail" if score.is_detail_correct else "correct root cause"
+    if part == EVIDENCE_PART:
+        if score.pins:
+            return f"relevant pins: {sum(pin.relevant for pin in score.pins)} of {len(score.pins)}"
+        return "relevant log pinned" if score.parts[part] else "no relevant log pinned"
+    if part == ACK_PART:
+        return _format_time_and_target("acknowledged", times.acknowledge_s, ack_target_s)
+    return "severity and status updates on time"
+
+
+def _targets(log: DrillLog, drill: DrillSpec) -> tuple[float, float]:
+    """Return the target times to acknowledge and to mitigate, under the drill's rules."""
+    if log.rules == 1:
+        recovery_s = RECOVERY_TARGET_FACTOR * drill.target_recover_s
+        return drill.target_detect_s * log.target_multiplier, recovery_s * log.target_multiplier
+    targets = target_times(log)
+    return targets.ack_s, targets.recovery_s
+
+
+def _format_time_and_target(event: str, elapsed_s: float | None, target_s: float) -> str:
+    return f"never {event}" if elapsed_s is None else f"{event} after {elapsed_s:.0f} s (target {target_s:.0f} s)"
 
 
 def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
-    """Describe the customer impact: the violations, and the share that the trainee could have prevented."""
-    impact = score.impact
-    ack_target_s = drill.target_detect_s * log.target_multiplier
-    affected = [batch for batch in log.batches if batch.affected]
-    if affected and all(batch.invalid for batch in affected):
-        return "no request batch produced a valid result during the incident"
-    total = format_violations(impact.violations)
-    share = impact.preventable_share
-    if not share and not score.parts[IMPACT_PART]:
-        return f"{total}; the drill ended too early to score the impact"
-    target = f"the ack target time ({ack_target_s:.0f} s)"
-    if not share:
-        no_penalty = f"{total}; no penalty, because the affected request batches started before {target}"
-        return no_penalty if impact.violations else total
-    batches = (
-        f"the request batches that started after {target}"
-        if log.alerts
-        else "no alert fired, and the affected request batches"
-    )
-    if any(batch.violations for batch in preventable_batches(log, drill)):
-        return f"{total}; {batches} had {share:.0%} of the impact expected without mitigation"
-    return f"{total}; {batches} failed to serve {share:.0%} of requests"
-
-
-def last_note(log: DrillLog) -> str:
-    """Return the trainee's last note, or ""."""
-    return next((record.action.argument for record in reversed(log.actions) if record.action.verb == Verb.NOTE), "")
-
-
-def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
-    """Render the post-mortem draft as Markdown."""
-    return "\n".join(_postmortem(drill, spec)) + "\n"
-
-
-def _postmortem(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
-    log = drill.log
-    score = drill.score
-    # The same batches that the score counts.
-    affected = [batch for batch in log.batches if batch.affected and batch.violations and not batch.invalid]
-    date = time.strftime("%Y-%m-%d", time.localtime(drill.at_s))
-    yield f"# Post-mortem: {escape_markdown(spec.scenario.title)}"
-    yield f"\nDrill on {date} (level {log.plan.level}, seed {log.plan.seed}).\n"
-    yield f"## Summary\n\n{escape_markdown(last_note(log)) or 'TODO: summarize the incident in two sentences.'}\n"
-    yield "## Impact\n"
-    where = f"{len(affected)} batch{'' if len(affected) == 1 else 'es'}"
-    remediation = " Customer remediation is outstanding." if score.impact.violations else ""
-    yield f"- {format_violations(score.impact.violations)} in {where}.{remediation}"
-    first_alert = log.alerts[0] if log.alerts else None
-    yield (
-        f"- Detected by {escape_markdown(f'{first_alert.name}: {first_alert.message}')}.\n"
-        if first_alert is not None
-        else f"- {NO_ALERT.capitalize()}.\n"
-    )
-    yield "## Timeline\n\n| Time | Event |\n|---|---|"
-    yield from (f"| {at_s:.0f} s | {escape_markdown(text)} |" for at_s, text in build_timeline(log))
-    cause = f"{log.plan.root_cause[:1].upper()}{log.plan.root_cause[1:]}. {describe_key_signal(spec)}"
-    yield f"\n## Root cause\n\n{escape_markdown(cause)}\n"
-    if score.diagnosis and not score.is_diagnosis_correct:
-        reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
-        aside = f" ({escape_markdown(reason)})" if reason else ""
-        yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{aside}\n"
-    yield "## Response score\n"
-    yield from (f"- {part} points" for part in format_points(score).split(" · "))
-    yield "\n## Action items\n"
-    yield from (f"- [x] {change}" for change in describe_changed_settings(log, spec))
-    yield from (f"- [ ] {escape_markdown(action)}" for action in spec.drill.fixing_actions)
-    yield "- [ ] TODO: remediate affected customers\n- [ ] TODO: check other services for the same configuration"
-    yield f"\n## Lessons learned\n\n{escape_markdown(' '.join(spec.drill.lesson.split()))}"
+    """Describe the customer impact, and how much of it came in the batches that the rules count."""
+    if not log.valid_affected:
+        began = any(batch.affected for batch in log.batches)
+        return "no request batch produced a valid result during the incident" if began else "none recorded"
+    impacted = impacted_batches(log)
+    meter = ImpactMeter.for_drill(log, drill)
+    text = meter.describe(impacted) if impacted else "none recorded"
+    if impacted and log.alerts:
+        ack_target_s, recovery_target_s = _targets(log, drill)
+        target = f"{ack_target_s if log.rules == 1 else recovery_target_s:.0f} s after the page"
+        late = [batch for batch in preventable_batches(log, drill) if not batch.clean]
+        if not late:
+            text += f"; no batch with impact started more than {target}"
+        elif len(late) == len(impacted):
+            text += f"; every batch with impact started more than {target}"
+        else:
+            text += f"; batches that started more than {target} account for {meter.describe(late)}"
+    return text if score.recovered else f"{text}; no recovery was confirmed"

@@ -14,7 +14,7 @@ from scenarios.drill.score import HINT_COST
 from scenarios.drill.search import SearchResult
 from scenarios.drill.trends import BatchState, ObservedBatch, event_trends, format_measurement, signal_trends
 from scenarios.spec.drill import ServiceOverview
-from scenarios.spec.model import IncidentSpec, SettingSpec
+from scenarios.spec.model import SettingSpec
 
 LINES_MAX = 20
 BATCH_COLUMNS_MAX = 4
@@ -182,27 +182,3 @@ def format_causes(plan: Plan) -> list[str]:
 
 def format_pins(pins: Mapping[str, str]) -> list[str]:
     return [f"  {target}  {text or '(whole file)'}" for target, text in pins.items()] or ["  no pins"]
-
-
-def run_query(
-    text: str,
-    spec: IncidentSpec,
-    plan: Plan,
-    settings: Mapping[str, str],
-    batch: BatchObservation | None,
-    changes: Sequence[Change] = (),
-) -> list[str] | None:
-    """Answer the queries that need only the last batch. `TextPrompt` supersedes this function."""
-    verb, rest = split_command(text)
-    last = batch or BatchObservation()
-    name, _, phrase = rest.partition(" ")
-    answers = {
-        "help": HELP.splitlines,
-        "settings": lambda: format_settings(plan.ordered_settings(spec), settings),
-        "changes": lambda: format_changes(changes, plan),
-        "causes": lambda: format_causes(plan),
-        "ps": lambda: format_processes(last),
-        "log": lambda: format_log(ObservedBatch(0, BatchState.CLEAN, last), name, phrase),
-        "find": lambda: format_search(SearchResult(rest).with_batch(0, last)),
-    }
-    return answers[verb]() if verb in answers else None

@@ -11,6 +11,7 @@ import os
 import signal
 import sys
 import time
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Literal, get_args
 
@@ -20,7 +21,8 @@ from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
-from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
+from tui.cli.drill_output import ResultSink, is_background_job, stdout_on_terminal
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
 from tui.cli.incident_options import (
     OPTIONAL_SLUG_ARGUMENT,
     ensure_runs_dir,
@@ -35,7 +37,7 @@ from tui.modes.incidents.time_scale import measure_scale, measure_uncapped_scale
 
 if TYPE_CHECKING:
     from scenarios.drill.actions import DrillAction
-    from scenarios.drill.history import SavedDrill
+    from scenarios.drill.history import ClaimedCheckpoint
     from scenarios.drill.plan import Plan
     from scenarios.drill.scoring import DrillLog
     from scenarios.drill.session import DrillSession
@@ -46,12 +48,18 @@ if TYPE_CHECKING:
 # The role in which a user joins a drill.
 JoinRole = Literal["trainee", "instructor", "observer"]
 _STDIN_DESCRIPTOR = 0
+NAME_CHARS_MAX = 60
 
+_GREETING = "You are on call. While you wait for a page, type `service` for an overview and `metrics` for the baseline."
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer possible root causes."
 _JOIN_HELP = (
     "Join a drill that is running in another terminal. `--join instructor SLUG` waits for a trainee and hides the "
     "incident's name from the trainee. `--join` without a role joins a waiting instructor, or resumes a drill that "
-    "was disconnected in the last ten minutes."
+    "was disconnected in the last ten minutes (for a pack, put its path first: `drill PATH --join`)."
+)
+_OUT_HELP = (
+    "Also write the result to FILE as JSON, for `faultline drills FILE`. Earlier content of FILE is kept under a "
+    "numbered name."
 )
 
 EPILOG = """\
@@ -62,11 +70,16 @@ In a terminal you respond from the on-call console (or a text prompt, with --lin
 --script:
 
 \b
-  at 6 ack                     acknowledge, 6 s after the page
-  at 20 pin history/w1         pin a log file as evidence
-  at 25 diagnose expired_lock  root cause: ID, letter or unique phrase
-  at 30 mitigate fencing on    change a setting
-  batch 9 resolve              resolve when batch 9 starts
+  at 6 ack                        acknowledge, 6 s after the page
+  at 10 severity 2                set the severity, from 1 (highest) to 3
+  at 15 update Investigating      post a status update
+  at 20 pin ledger/payd charged   pin the latest line with this phrase
+  at 25 diagnose expired_lock     root cause: ID, letter or unique phrase
+  at 26 detail w1                 answer the detail question (levels 2, 3)
+  at 30 mitigate fencing on       change a setting
+  batch 9 resolve                 resolve when batch 9 starts
+
+With --json, the console still opens on your terminal, and standard output receives only the result.
 
 Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctly diagnosed, 2 usage error,
 3 not scored, 4 environment failure.
@@ -85,7 +98,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option(
     "--batches",
     type=click.IntRange(1, 100),
-    help="Maximum drill length, in batches of requests.  [default: 16, 24 or 30, depending on --level]",
+    help="Maximum drill length, in batches of requests.  [default: 24, 30 or 36, depending on --level]",
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option(
@@ -99,6 +112,8 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 )
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
+@click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
+@click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
 @run_options
 def command(
     slug: str,
@@ -110,6 +125,8 @@ def command(
     role: JoinRole | None,
     lines: bool,
     script: str,
+    name: str,
+    out: str | None,
     seed: int | None,
     scale: float | None,
     backends: tuple[str, ...],
@@ -119,8 +136,10 @@ def command(
     """Practice on-call response to an incident and get a score.
 
     After you are paged, you investigate, mitigate and resolve the incident. Without SLUG, the drill uses an incident
-    that is due for practice or that you have not tried yet, and hides its name until the debrief.
+    that is due for practice or that you have not tried yet, and hides its name until the debrief. SLUG is an
+    incident's name or number, or the path of its directory.
     """
+    from scenarios.catalog import pack_directory
     from scenarios.drill.factory import plan_drill
     from scenarios.drill.history import ClaimedCheckpoint
     from scenarios.run.runner import choose_seed
@@ -128,23 +147,29 @@ def command(
 
     blind = not slug  # the trainee does not see the incident's name until the debrief
     resumed = None
-    interactive = not script and not as_json and sys.stdin.isatty()
+    trainee = _normalize_name(name)
+    sink = ResultSink(out)
+    interactive = not script and sys.stdin.isatty() and not (as_json and is_background_job())
     if role is not None:
         from tui.cli.drill_join import find_drill_for_trainee, invite_trainee, join_drill
 
         if any_incident or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
-        if slug and role != "instructor":
+        if slug and role != "instructor" and not (role == "trainee" and pack_directory(slug)):
             raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
         if script and role != "trainee":
             raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
+        if (trainee or out) and role != "trainee":
+            raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
         if role != "trainee":
             return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(role, seed)
         chosen = find_drill_for_trainee(seed, interactive=interactive)
         if isinstance(chosen, ClaimedCheckpoint):
             resumed_plan = chosen.log.plan
             resumed = chosen
-            slug = resumed_plan.slug
+            slug = _resumed_slug(chosen, slug)
+            trainee = trainee or chosen.trainee
+            sink = ResultSink(out or chosen.result_file or None)
             scale = chosen.resume_state.scale
             blind = chosen.blind
             seed = resumed_plan.seed
@@ -167,11 +192,61 @@ def command(
         raise UsageError("--backend requires the SLUG of an incident")
     scale = scale or (1.0 if lab else float(measure_scale(spec.scenario.core_share)))  # lab drills are not scaled
     options = DrillOptions(
-        spec, level, batches or 0, seed, scale, urls, runs_path, drills_home(), effects_home(), blind, resumed
+        spec,
+        level,
+        batches or 0,
+        seed,
+        scale,
+        urls,
+        runs_path,
+        drills_home(),
+        effects_home(),
+        blind,
+        resumed,
+        trainee=trainee,
+        result_file=sink.absolute_path,
+        on_finished=sink.add,
     )
-    if interactive and not lines and _supports_full_screen():
-        return _run_full_screen_drill(options)
-    return _run_text_drill(options, plan, actions, interactive=interactive, as_json=as_json)
+    try:
+        with stdout_on_terminal() if interactive and as_json else nullcontext():
+            if interactive and not lines and _supports_full_screen():
+                interrupted = _run_full_screen_drill(options)
+            else:
+                interrupted = False
+                _run_text_drill(options, plan, actions, interactive=interactive)
+    finally:  # a drill that was scored is reported even if saving it failed
+        _report(sink, as_json=as_json, interactive=interactive)
+    return INTERRUPTED if interrupted else _exit_code(sink)
+
+
+def _normalize_name(name: str) -> str:
+    """Collapse the spaces in `--name`. Raise `UsageError` if it is too long or not printable."""
+    from cluster.text.escaping import CONTROL_CHARACTER
+    from cluster.text.plaintext import UNDECODABLE_BYTE
+
+    normalized = " ".join(name.split())
+    if len(normalized) > NAME_CHARS_MAX:
+        raise UsageError(f"--name: {len(normalized)} characters exceed the limit of {NAME_CHARS_MAX}; shorten it")
+    if CONTROL_CHARACTER.search(normalized) or UNDECODABLE_BYTE.search(normalized):
+        raise UsageError(f"--name: {normalized!a} contains a control character or is not UTF-8; use plain text")
+    return normalized
+
+
+def _resumed_slug(checkpoint: ClaimedCheckpoint, named: str) -> str:
+    """Return the slug of a resumed drill. Raise `UsageError` unless it is built in, configured or `named`."""
+    from scenarios.catalog import find_entry
+
+    slug = checkpoint.log.plan.slug
+    if named not in ("", slug):
+        raise UsageError(f"the disconnected drill is not a drill of {named}; resume it with `faultline drill --join`")
+    try:
+        find_entry(slug)
+    except UsageError:
+        raise UsageError(
+            f"cannot resume: {slug} is not a built-in or configured incident; "
+            "name its directory with `faultline drill PATH --join`"
+        ) from None
+    return slug
 
 
 def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
@@ -187,23 +262,20 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
             raise UsageError(
                 f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
             )
-    actions = parse_drill_script(text, name, spec, plan.choices)
+    actions = parse_drill_script(text, name, spec, plan.choices, plan.former_choices)
     if not actions:
         print_progress(f"warning: {name}: the drill script has no commands, so no actions will be taken")
     return actions
 
 
-def _run_text_drill(
-    options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, interactive: bool, as_json: bool
-) -> int:
-    """Run the drill without the full-screen console, save it, print the report and return the exit code.
+def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, interactive: bool) -> None:
+    """Run the drill without the full-screen console, pass the result to `options.on_finished`, and save it.
 
     `actions` come from a script. With `interactive`, the trainee types commands at a text prompt.
     """
     from scenarios.drill.checkpoints import checkpointing
     from scenarios.drill.factory import create_session
-    from scenarios.drill.history import score_and_save
-    from tui.cli.drill_report import build_drill_json, format_drill_report
+    from scenarios.drill.history import save, score_and_save
 
     spec = options.spec
     checkpoint = options.checkpoint
@@ -224,11 +296,35 @@ def _run_text_drill(
     if checkpoint is not None:
         session.resume(checkpoint)
         began_s -= checkpoint.log.duration_s
-    with checkpointing(options.history_dir, session, spec, blind=options.blind, resumed=checkpoint):
+    with checkpointing(
+        options.history_dir,
+        session,
+        spec,
+        blind=options.blind,
+        resumed=checkpoint,
+        trainee=options.trainee,
+        result_file=options.result_file,
+    ):
         log = asyncio.run(_run_in_text_mode(session, spec, plan, interactive=interactive))
-    drill = score_and_save(log, spec, options.history_dir, blind=options.blind)
-    print_result(build_drill_json(drill), lambda: format_drill_report(spec, drill), as_json=as_json)
-    return _exit_code(drill)
+    drill = score_and_save(log, spec, None, blind=options.blind, trainee=options.trainee)
+    options.on_finished(drill)
+    if options.history_dir is not None:
+        save(options.history_dir, drill)
+
+
+def _report(sink: ResultSink, *, as_json: bool, interactive: bool) -> None:
+    """Print the last drill's result, if there is one, and say which files were written."""
+    from tui.cli.drill_report import build_drill_json, format_drill_report
+
+    if (drill := sink.latest) is None:
+        return
+    print_result(build_drill_json(drill), lambda: format_drill_report(drill), as_json=as_json)
+    if as_json and interactive and not sys.stdout.isatty():
+        click.echo(format_drill_report(drill), err=True)
+    for notice in sink.notices:
+        print_progress(notice)
+    for error in sink.errors:
+        print_error(error, ENVIRONMENT)
 
 
 def _is_terminal_lost() -> bool:
@@ -242,29 +338,27 @@ def _supports_full_screen() -> bool:
     return sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
-def _exit_code(drill: SavedDrill) -> int:
-    if drill.score.unscored_reason:
+def _exit_code(sink: ResultSink) -> int:
+    if sink.errors:
+        return ENVIRONMENT
+    if sink.latest is None or sink.latest.score.unscored_reason:
         return UNKNOWN
-    return GOOD if drill.succeeded else VIOLATION
+    return GOOD if sink.latest.succeeded else VIOLATION
 
 
-def _run_full_screen_drill(options: DrillOptions) -> int:
-    """Run the drill in the full-screen console, then print the report and return the exit code."""
+def _run_full_screen_drill(options: DrillOptions) -> bool:
+    """Run drills in the full-screen console until the user quits. Return whether it was interrupted instead."""
     from tui.cli.dashboard import require_terminal
-    from tui.cli.drill_report import format_drill_report
     from tui.modes.drill.run import DrillRun
     from tui.modes.drill.state import CONSOLE_SCREEN
     from tui.state import UiState
 
     require_terminal()
     drill = DrillRun(options)
-    if asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, has_lab=False))):
-        return INTERRUPTED
-    if drill.last_saved is None:
+    interrupted = asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, has_lab=False)))
+    if drill.last_saved is None and not interrupted:
         print_progress("drill not scored: you quit before it finished")
-        return UNKNOWN
-    print(format_drill_report(options.spec, drill.last_saved))
-    return _exit_code(drill.last_saved)
+    return interrupted
 
 
 async def _run_console(drill: DrillRun, ui: UiState) -> bool:
@@ -298,8 +392,11 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
     from cluster.core.errors import FaultlineError
     from scenarios.drill.attach import serve_drill
     from scenarios.drill.queries import HELP
+    from scenarios.drill.text_prompt import TextPrompt
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
+
+    prompt = TextPrompt(session, spec, plan)
 
     def on_input() -> None:
         line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
@@ -310,7 +407,7 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
             os.kill(os.getpid(), signal.SIGTERM if _is_terminal_lost() else signal.SIGINT)
             return
         try:
-            output = _execute_command(line, session, spec, plan)
+            output = prompt.execute(line)
         except FaultlineError as error:
             output = [f"  {error}"]
         for text in output:
@@ -319,8 +416,9 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if interactive:
         session.interactive = True
-        print(wrap_labelled(f"Service objective: {spec.report.task}."))
-        print("You are on call. Review the baseline metrics while you wait for a page.")
+        if spec.report.task:
+            print(wrap_labelled(f"Service objective: {spec.report.task}."))
+        print(wrap_labelled(_GREETING))
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
         if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
             for alert in session.alerts[-1:]:
@@ -335,25 +433,6 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
     finally:
         if interactive:
             watcher.stop()
-
-
-def _execute_command(line: str, session: DrillSession, spec: IncidentSpec, plan: Plan) -> list[str]:
-    """Execute a line typed at the text prompt and return its output. Raise `FaultlineError` if it is rejected."""
-    from scenarios.drill.actions import Verb, parse_action
-    from scenarios.drill.queries import run_query, split_command
-
-    if not line.strip():
-        return [f"  {session.status}"]
-    output = run_query(
-        line, spec, plan, session.settings, session.observations[-1] if session.observations else None, session.changes
-    )
-    if output is not None:
-        return [f"  {session.progress}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
-    action = parse_action(line, spec, plan.choices)
-    result = session.perform(action)
-    if action.verb == Verb.RESOLVE and not any(record.action.verb == Verb.NOTE for record in session.actions):
-        return ["  Before the debrief, type `note TEXT` to summarize the root cause and your evidence."]
-    return [f"  {result}"] if action.verb == Verb.STATUS else []
 
 
 def _print_event(at_s: float, text: str) -> None:

@@ -1,7 +1,7 @@
 """Formats the result of a finished on-call drill as text and as JSON, for `faultline drill` and `drills`.
 
-A *change* is a mitigation that the trainee applied. If `faultline matrix --save` has measured the incident, the report
-also rates each change by its effect in isolation, and shows the *minimal fix*: the fewest changes that fix it.
+A *change* is a mitigation that the trainee applied. If the incident's effects were measured, the report also rates
+each change by its effect on its own, and shows the *minimal fix*: the fewest changes that fix the incident.
 """
 
 from __future__ import annotations
@@ -10,107 +10,147 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Any
 
-from msgspec.structs import asdict
+from msgspec.structs import asdict, replace
 
+from cluster.text.plaintext import mask_controls
 from scenarios.drill.debrief import (
-    ObservedEffect,
+    assess_change,
+    describe_comparability,
     describe_evidence,
     describe_impact,
     describe_key_signal,
+    explain_parts,
+    explain_penalties,
     explain_wrong_diagnosis,
-    format_points,
+    format_details,
+    group_changes,
     measure_effects,
+    rate_setting,
 )
-from scenarios.drill.effects import Effects, load_effects
+from scenarios.drill.effects import load_effects
 from scenarios.drill.history import SavedDrill
+from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.rating import Rating
-from scenarios.drill.scoring import DrillLog
+from scenarios.drill.results import find_spec, spec_for_reports
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
-from tui.cli.wrapping import wrap_labelled
+from tui.cli.wrapping import columns, wrap_labelled, wrap_words
 from tui.widgets.drawing.spans import join_names
 
+_PINS_SHOWN_MAX = 8
+_POINTS_COLUMNS_MIN = 50
 
-def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
-    """Format the debrief: score, impact, diagnosis, changes, response times and lesson."""
-    log = drill.log
-    score = drill.score
-    times = score.times
-    name = spec.slug if drill.ended else f"{spec.slug} (interrupted)"
-    lines = [
-        f"{name}: {score.total} of 100"
-        if not score.unscored_reason
-        else f"{name}: not scored: {score.unscored_reason}",
-        f"  points     {format_points(score)}",
-        f"  batches    {' '.join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches)}",
-        f"  impact     {describe_impact(log, score, spec.drill)}",
-        f"  evidence   {describe_evidence(log)}",
-        f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.is_diagnosis_correct else ''}",
+
+def format_drill_report(drill: SavedDrill) -> str:
+    """Format the debrief: the score with the reason for every part and penalty, the response, and the lesson."""
+    spec = spec_for_reports(drill)
+    drill = with_effects(drill)
+    facts = [*_incident_lines(drill, spec), *_diagnosis_lines(drill, spec), *_change_lines(drill, spec)]
+    paragraphs = [
+        [_wrap(_headline(drill)), *_score_lines(drill, spec)],
+        [_wrap(f"  {label:<10}  {text}") for label, text in facts],
+        *([_wrap(text)] for text in (describe_key_signal(spec), " ".join(spec.drill.lesson.split())) if text),
     ]
+    return "\n\n".join("\n".join(lines) for lines in paragraphs)
+
+
+def _wrap(line: str) -> str:
+    return wrap_labelled(mask_controls(line))
+
+
+def _headline(drill: SavedDrill) -> str:
+    plan = drill.log.plan
+    name = plan.slug if drill.ended else f"{plan.slug} (interrupted)"
+    if drill.score.unscored_reason:
+        return f"{name}: not scored: {drill.score.unscored_reason}"
+    return f"{name}: {drill.score.total} of 100"
+
+
+def _score_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
+    if drill.score.unscored_reason:
+        return
+    rows = [(part.name, f"{part.points:g}/{part.maximum}", part.reason) for part in explain_parts(drill, spec)]
+    rows += [("penalty", f"−{points:g}", reason) for points, reason in explain_penalties(drill)]
+    for name, points, reason in rows:
+        label = f"  {name:<13} {points:>7}  "
+        width = max(_POINTS_COLUMNS_MIN, columns())
+        yield from wrap_words(mask_controls(reason), width, first=label, rest=" " * len(label), split_long=True)
+    if caveat := describe_comparability(drill):
+        yield _wrap(f"  Not comparable with other scores: {caveat}.")
+
+
+def _incident_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+    log = drill.log
+    times = drill.score.times
+    if drill.trainee:
+        yield "trainee", drill.trainee
+    yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules}"
+    yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
+    if all(part.reason != describe_impact(log, drill.score, spec.drill) for part in explain_parts(drill, spec)):
+        yield "impact", describe_impact(log, drill.score, spec.drill)
+    yield (
+        "times",
+        f"page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
+        f" · mitigation {_format_delay(times.recover_s)}",
+    )
+
+
+def _diagnosis_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+    score = drill.score
+    yield "diagnosis", f"{score.diagnosis or 'none'}{' ✓' if score.is_diagnosis_correct else ''}"
     if not score.is_diagnosis_correct:
-        reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
-        lines += [f"  ruled out  {reason}"] if reason else []
-        lines.append(f"  root cause {log.plan.root_cause}")
-    lines += _change_and_fix_lines(log)
-    lines.append(
-        f"  times      page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
-        f" · recovery {_format_delay(times.recover_s)}"
-    )
-    lesson = " ".join(spec.drill.lesson.split())
-    return "\n".join(
-        [
-            *(wrap_labelled(line) for line in lines),
-            "",
-            wrap_labelled(describe_key_signal(spec)),
-            "",
-            wrap_labelled(lesson),
+        if reason := explain_wrong_diagnosis(spec, score.diagnosis_id):
+            yield "ruled out", f"that cause has a different symptom: {reason}" if spec.slug == LAB else reason
+        yield "root cause", drill.log.plan.root_cause
+    if score.is_detail_correct:
+        yield "detail", f"{score.detail} ✓"
+    elif score.is_detail_correct is not None:
+        accepted = format_details(score.correct_details)
+        yield "detail", f"{score.detail or 'none'} ({drill.log.rubric.detail_question} Accepted: {accepted})"
+    if not score.pins:
+        yield "evidence", describe_evidence(drill.log)
+    for pin in score.pins[:_PINS_SHOWN_MAX]:
+        yield "pinned", f"{'✓' if pin.relevant else '✖'} {pin.target} {pin.text}".rstrip()
+    if len(score.pins) > _PINS_SHOWN_MAX:
+        yield "pinned", f"{len(score.pins) - _PINS_SHOWN_MAX} more"
+
+
+def _change_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
+    meter = ImpactMeter.for_drill(drill.log, spec.drill)
+    for group in group_changes(drill.log):
+        changes = [
+            f"{record.action.argument} [{assessment}]"
+            if (assessment := assess_change(drill, record))
+            else record.action.argument
+            for record in group.records
         ]
-    )
-
-
-def _change_and_fix_lines(log: DrillLog) -> Iterator[str]:
-    measured = _load_measured_effects(log.plan.slug)
-    for change, rating, served_note in _rate_mitigations(log, measured):
-        detail = f": {served_note}" if served_note else ""
-        isolated_rating = f" ({rating.text}{detail})" if rating else ""
-        yield f"  changed    {join_names(change.settings)}: {change.description}{isolated_rating}"
-    if measured is not None and measured.minimal_fix:
-        yield f"  fix        {join_names(measured.minimal_fix)} (minimal fix)"
+        yield "changed", f"{', '.join(changes)}: {group.describe(meter)}"
+    if drill.effects is not None and drill.effects.minimal_fix:
+        yield "fix", f"{join_names(drill.effects.minimal_fix)} (minimal fix)"
 
 
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON report: the saved drill, the effect of each change, and the minimal fix if it was measured."""
-    measured = _load_measured_effects(drill.log.plan.slug)
-    changed = [
-        {**change._asdict(), "does": rating.json_value if rating else "", "why": served_note}
-        for change, rating, served_note in _rate_mitigations(drill.log, measured)
-    ]
-    return {**asdict(drill), "changed": changed, "cure": measured.minimal_fix if measured is not None else ()}
+    effects = with_effects(drill).effects
+    changed = []
+    for change in measure_effects(drill.log):
+        rating, served_note = rate_setting(effects, *change.settings)
+        changed.append({**change._asdict(), "does": rating.json_value if rating else "", "why": served_note})
+    return {**asdict(drill), "changed": changed, "cure": effects.minimal_fix if effects is not None else ()}
 
 
-def _load_measured_effects(slug: str) -> Effects | None:
-    """Return the measured effects of an incident's mitigations, if any. Lab drills have none."""
-    return load_effects(effects_home(), slug, _warn_once) if slug != LAB else None
+def with_effects(drill: SavedDrill) -> SavedDrill:
+    """Return the drill with its saved effects, or else with those that this installation has for the incident."""
+    slug = drill.log.plan.slug
+    if drill.effects is not None or slug == LAB or find_spec(replace(drill, spec=None)) is None:
+        return drill
+    return replace(drill, effects=load_effects(effects_home(), slug, _warn_once))
 
 
 @cache
 def _warn_once(text: str) -> None:
     print_error(text, GOOD)
-
-
-def _rate_mitigations(log: DrillLog, measured: Effects | None) -> list[tuple[ObservedEffect, Rating | None, str]]:
-    """Return each mitigation with its rating in isolation and a note on the requests served, where those are known."""
-    ratings = (
-        {
-            change.settings: (measured.classify(change), measured.describe_served(change))
-            for change in measured.single_settings
-        }
-        if measured is not None
-        else {}
-    )
-    return [(change, *ratings.get(change.settings, (None, ""))) for change in measure_effects(log)]
 
 
 def _batch_glyph(invalid: bool, clean: bool) -> str:

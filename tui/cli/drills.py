@@ -6,9 +6,7 @@ An incident becomes *due* some time after the user last practised it. `scenarios
 from __future__ import annotations
 
 import time
-from collections import Counter
 from collections.abc import Iterable, Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -18,10 +16,14 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, USAGE, print_error
 from tui.cli.incident_options import JSON_OPTION, print_result
 from tui.cli.user_paths import drills_home
-from tui.cli.wrapping import columns
+from tui.cli.wrapping import columns, wrap_labelled
 
 if TYPE_CHECKING:
     from scenarios.drill.history import SavedDrill
+    from scenarios.drill.results import Result, ResultSet
+
+_NO_DRILLS = "No saved drills. Start one with `faultline drill`."
+UNNAMED = "me"  # stands for the trainee in the user's own drills that have no name
 
 
 @click.command("drills")
@@ -32,72 +34,107 @@ if TYPE_CHECKING:
 @click.option(
     "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
 )
-@click.option(
-    "--postmortem", "postmortem", is_flag=True, help="Print a draft post-mortem of the latest drill, in Markdown."
-)
+@click.option("--postmortem", is_flag=True, help="Print the post-mortem of the latest drill, in Markdown.")
+@click.option("--csv", "as_csv", is_flag=True, help="Print the comparison as CSV: a row per drill, person and team.")
 @JSON_OPTION
-def command(files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, as_json: bool) -> int:
-    """List past drills and their scores, or compare saved drills.
+def command(files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, as_csv: bool, as_json: bool) -> int:
+    """List past drills and their scores, or compare people's results.
 
-    Without FILE, list your own drills and when each incident is next due for practice. Each FILE is the output of
-    `drill --json`, or a directory of such files.
+    Without FILE, list your own drills and when each incident is next due for practice. With FILEs, compare scores and
+    response times, and show the weak areas of each person and of the team. Each FILE was written by `drill --out`,
+    `drill --json` or `drills --json`, or is a directory of such files.
     """
-    from scenarios.drill.debrief import render_postmortem
-    from scenarios.drill.factory import load_drill_spec
+    from scenarios.drill.comparison import compare
+    from scenarios.drill.results import read_results
+    from tui.cli.drill_comparison import format_comparison
 
-    if postmortem + due + rescore > 1 or (postmortem and as_json):
-        raise UsageError("choose only one of --due, --score and --postmortem; --postmortem does not support --json")
+    if postmortem + due + rescore + as_csv > 1:
+        raise UsageError("choose only one of --due, --score, --postmortem and --csv")
+    if as_json and (postmortem or as_csv):
+        raise UsageError(f"--json cannot be combined with {'--csv' if as_csv else '--postmortem'}; omit one of them")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
-    drills = _read_drills(files)
+    found = read_results(files) if files else _own_results()
+    drills = [result.drill for result in found.results]
     if postmortem:
-        if not drills:
-            raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
-        newest = max(drills.values(), key=lambda drill: drill.at_s)
-        print(render_postmortem(newest, load_drill_spec(newest.log.plan.slug, newest.log.plan.seed)), end="")
+        _print_postmortem(drills)
     elif rescore:
-        _rescore(drills, as_json=as_json)
+        _rescore(found, as_json=as_json)
+    elif as_csv:
+        _print_csv(found)
     elif files:
-        print_result({"drills": [*drills.values()]}, lambda: _comparison_tables(drills), as_json=as_json)
+        document = {**_export(found.results), "comparisons": compare(found.results), "duplicates": found.duplicates}
+        print_result(document, lambda: format_comparison(found), as_json=as_json)
     elif due:
-        _print_due([*drills.values()], as_json=as_json)
+        _print_due(drills, as_json=as_json)
     else:
-        _print_history([*drills.values()], as_json=as_json)
+        _print_history(drills, as_json=as_json)
     return GOOD
 
 
-def _read_drills(files: Sequence[str]) -> dict[str, SavedDrill]:
-    """Load the drills in `files`, or the user's own if there are none, keyed by a unique name."""
-    from scenarios.drill.history import load_all, read
+def _own_results() -> ResultSet:
+    """Load the user's own drills, and report the files that cannot be read."""
+    from scenarios.drill.history import load_all
+    from scenarios.drill.results import Result, ResultSet
 
-    if not files:
-        own, errors = load_all(drills_home())
-        for error in errors:
-            print_error(error, USAGE)
-        return {str(number): drill for number, drill in enumerate(own)}
-    paths = [
-        path for name in files for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])
-    ]
-    if not paths:
-        raise UsageError(f"{', '.join(files)}: no saved drills (*.json) found")
-    stems = Counter(path.stem for path in paths)
-    return {path.stem if stems[path.stem] == 1 else str(path): read(path) for path in paths}
+    own, errors = load_all(drills_home())
+    for error in errors:
+        print_error(error, USAGE)
+    return ResultSet(tuple(Result(drill.trainee, drill) for drill in own))
 
 
-def _rescore(drills: dict[str, SavedDrill], *, as_json: bool) -> None:
+def _export(results: Sequence[Result]) -> dict[str, object]:
+    """Build the JSON fields that `read_results` reads back. `names` keeps the names that came from file names."""
+    return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
+
+
+def _print_postmortem(drills: Sequence[SavedDrill]) -> None:
+    from scenarios.drill.postmortem import render_postmortem
+    from scenarios.drill.results import spec_for_reports
+    from tui.cli.drill_report import with_effects
+
+    if not drills:
+        raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
+    newest = max(drills, key=lambda drill: drill.at_s)
+    print(render_postmortem(with_effects(newest), spec_for_reports(newest)), end="")
+
+
+def _print_csv(found: ResultSet) -> None:
     from msgspec.structs import replace
 
-    from scenarios.drill.factory import load_drill_spec
-    from scenarios.drill.scoring import score_drill
+    from tui.cli.drill_comparison import format_csv, list_notes
+
+    named = tuple(replace(result, person=result.person or UNNAMED) for result in found.results)
+    print(format_csv(replace(found, results=named)), end="")
+    for note in list_notes(found):
+        print_error(note.removeprefix("* "), GOOD)
+
+
+def _rescore(found: ResultSet, *, as_json: bool) -> None:
+    from msgspec.structs import replace
+
     from tui.cli.drill_report import format_drill_report
 
-    specs = {name: load_drill_spec(drill.log.plan.slug, drill.log.plan.seed) for name, drill in drills.items()}
-    rescored = {name: replace(drill, score=score_drill(drill.log, specs[name].drill)) for name, drill in drills.items()}
+    results = [replace(result, drill=_rescored(result.drill)) for result in found.results]
     print_result(
-        {"drills": [*rescored.values()]},
-        lambda: "\n\n".join(format_drill_report(specs[name], drill) for name, drill in rescored.items()),
+        _export(results),
+        lambda: "\n\n".join(format_drill_report(result.drill) for result in results) or _NO_DRILLS,
         as_json=as_json,
     )
+
+
+def _rescored(drill: SavedDrill) -> SavedDrill:
+    """Recompute a drill's score under its own rules. Keep the saved score if the target times are unknown."""
+    from msgspec.structs import replace
+
+    from scenarios.drill.results import find_spec
+    from scenarios.drill.scoring import score_drill
+
+    spec = find_spec(drill)
+    if spec is None:
+        print_error(f"{drill.log.plan.slug} is not installed, so its saved score is shown and not recomputed", GOOD)
+        return drill
+    return replace(drill, score=score_drill(drill.log, spec.drill))
 
 
 # ---- the user's own drills ------------------------------------------------------------------------------------------
@@ -149,7 +186,7 @@ def _nothing_due_text(when: dict[str, float]) -> str:
 
 def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
     if not drills:
-        return "No saved drills. Start one with `faultline drill`."
+        return _NO_DRILLS
     lines = _rows(drills, due, "%Y-%m-%d %H:%M")
     if max(map(len, lines)) > columns():  # too wide: drop the time of day
         lines = _rows(drills, due, "%Y-%m-%d")
@@ -159,6 +196,7 @@ def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
 def _rows(drills: Sequence[SavedDrill], due: dict[str, str], when: str) -> list[str]:
     """Format the drills as a table with a header row. `when` is the `strftime` format of the date column."""
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
+    newest_rules = _newest_rules(drills)
     for drill in drills:
         at = time.strftime(when, time.localtime(drill.at_s))
         plan = drill.log.plan
@@ -166,7 +204,7 @@ def _rows(drills: Sequence[SavedDrill], due: dict[str, str], when: str) -> list[
             (
                 at,
                 mask_controls(plan.slug),
-                _points(drill),
+                _points(drill, newest_rules),
                 str(plan.level),
                 str(plan.seed),
                 _recovered(drill),
@@ -184,16 +222,30 @@ def _day(at_s: float) -> str:
     return time.strftime("%Y-%m-%d", time.localtime(at_s))
 
 
-def _points(drill: SavedDrill) -> str:
-    return "–" if drill.score.unscored_reason else f"{drill.score.total}{'*' * drill.log.has_injected_fault}"
+def _points(drill: SavedDrill, newest_rules: int) -> str:
+    if drill.score.unscored_reason:
+        return "–"
+    return f"{drill.score.total}{'*' if _caveat(drill, newest_rules) else ''}"
 
 
-def _footnote(drills: Iterable[SavedDrill]) -> list[str]:
-    return (
-        ["* not comparable with other scores: an instructor injected a fault"]
-        if any(drill.log.has_injected_fault for drill in drills)
-        else []
-    )
+def _caveat(drill: SavedDrill, newest_rules: int) -> str:
+    """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
+    from scenarios.drill.debrief import describe_comparability
+
+    if not drill.has_final_score:
+        return ""
+    is_older = drill.log.rules != newest_rules
+    return describe_comparability(drill) or (f"scored under the earlier rules {drill.log.rules}" if is_older else "")
+
+
+def _newest_rules(drills: Iterable[SavedDrill]) -> int:
+    return max(drill.log.rules for drill in drills)
+
+
+def _footnote(drills: Sequence[SavedDrill]) -> list[str]:
+    newest_rules = _newest_rules(drills)
+    caveats = dict.fromkeys(_caveat(drill, newest_rules) for drill in drills)
+    return [wrap_labelled(f"* not comparable with other scores: {mask_controls(text)}") for text in caveats if text]
 
 
 def _interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
@@ -212,33 +264,3 @@ def _recovered(drill: SavedDrill) -> str:
         if drill.score.recovered and drill.score.times.recover_s is not None
         else "no"
     )
-
-
-# ---- comparison -----------------------------------------------------------------------------------------------------
-
-
-def _comparison_tables(drills: dict[str, SavedDrill]) -> str:
-    """Format one comparison table for each combination of incident, seed and level."""
-    groups: dict[tuple[str, int, int], dict[str, SavedDrill]] = {}
-    for name, drill in drills.items():
-        plan = drill.log.plan
-        groups.setdefault((plan.slug, plan.seed, plan.level), {})[name] = drill
-    return "\n\n".join("\n".join(_comparison_rows(group_key, group)) for group_key, group in groups.items())
-
-
-def _comparison_rows(group_key: tuple[str, int, int], drills: dict[str, SavedDrill]) -> Iterable[str]:
-    from scenarios.drill.scoring import MAX_POINTS, PART_NAMES
-
-    names = 2 + max(map(len, drills))
-    yield mask_controls("{}, seed {}, level {}".format(*group_key))
-    headings = "  ".join(f"{PART_NAMES[part]:>9}" for part in MAX_POINTS)
-    yield f"  {'':<{names}}{'score':>5}  {headings}  {'hints':>5}  {'time to ack':>11}  recovered"
-    for name, drill in drills.items():
-        score = drill.score
-        ack_time = f"{score.times.acknowledge_s:g} s" if score.times.acknowledge_s is not None else "never"
-        parts = "  ".join(f"{score.parts[part]:>9g}" for part in MAX_POINTS)
-        yield (
-            f"  {mask_controls(name):<{names}}{_points(drill):>5}  {parts}  "
-            f"{score.hints:>5}  {ack_time:>11}  {_recovered(drill)}"
-        )
-    yield from _footnote(drills.values())

@@ -1,4 +1,4 @@
-"""The debrief and the post-mortem after a drill."""
+"""The statements of the debrief after a drill."""
 
 from __future__ import annotations
 
@@ -12,9 +12,7 @@ from scenarios.drill.debrief import (
     describe_impact,
     explain_wrong_diagnosis,
     measure_effects,
-    render_postmortem,
 )
-from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.plan import Release
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
@@ -49,35 +47,14 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
     ]
     assert told == [
         (20, "release: ttl_ms=900 (unrelated to the incident)"),
-        (40, "release: lock=redis (triggered the incident)"),
+        (40, "release: lock=redis (started the incident)"),
     ]
-
-
-def test_post_mortem_has_the_metrics_and_leaves_the_analysis_blank() -> None:
-    played = log("..✖✖✓✓", *CURE)
-    text = render_postmortem(SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD)
-    assert "20 violations in 2 batches" in text
-    assert f"- [x] `fencing=on`: {next(one.help for one in CARD.settings if one.name == 'fencing')}" in text
-    assert "remediation is outstanding" in text
-    assert text.count("TODO") == 3
-    assert "Incorrect diagnosis" not in text
-
-
-def test_impact_includes_only_scored_batches() -> None:
-    played = log("..✖✖✖")
-    played = replace(played, batches=(*played.batches[:-1], replace(played.batches[-1], host_overloaded=True)))
-    assert "- 20 violations in 2 batches." in render_postmortem(
-        SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD
-    )
 
 
 def test_a_wrong_answer_is_explained() -> None:
     retry = next(one for one in CARD.drill.diagnoses if one.id == "client_retry")
     assert explain_wrong_diagnosis(CARD, retry.id) == retry.why_not != ""
     assert explain_wrong_diagnosis(CARD, "") == ""
-    wrong = log("..✖✖✓✓", (3, "diagnose", retry.text))
-    text = render_postmortem(SavedDrill(FORMAT, 0.0, True, wrong, score_drill(wrong, CARD.drill)), CARD)
-    assert f"Incorrect diagnosis submitted: {retry.text}. ({retry.why_not})" in text
 
 
 def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
@@ -118,13 +95,6 @@ def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
     assert [one.after for one in measure_effects(replace(played, actions=(crew,)))] == [0]
 
 
-def test_post_mortem_begins_with_the_trainees_summary() -> None:
-    played = log("..✖✖✓✓", *CURE, (26, "note", "w1 slept with the lock"))
-    assert "## Summary\n\nw1 slept with the lock\n" in render_postmortem(
-        SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD
-    )
-
-
 def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:
     played = log("..✖✖✓✖")
     again = tuple(replace(played.alerts[0], at_s=at_s) for at_s in (42.0, 62.0, 102.0))
@@ -134,21 +104,32 @@ def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:
     ]
 
 
-def test_customer_impact_shows_its_scored_share() -> None:
-    """Two drills with similar violation counts can score differently, depending on when their batches began."""
+def test_effect_of_an_earlier_change_is_not_attributed_to_a_later_one() -> None:
+    """The fix applies to the batch at 80 s, and the second change is made while that batch runs."""
+    played = log("..✖✖✓✓", (25, "set", "fencing=on"), (40, "set", "lock=raft"))
+    assert measure_effects(played) == [ObservedEffect(("fencing=on",), 10, 0), ObservedEffect(("lock=raft",), 0, 0)]
 
-    def told(verdicts: str) -> str:
-        played = log(verdicts, *CURE)
-        return describe_impact(played, score_drill(played, CARD.drill), CARD.drill)
 
-    assert (
-        told("..✖✖✓✓")
-        == "20 violations; no penalty, because the affected request batches started before the ack target time (20 s)"
-    )
-    assert (
-        told("..✖✖✖✓✓") == "30 violations; the request batches that started after the ack target time (20 s) "
-        "had 33% of the impact expected without mitigation"
-    )
-    assert told("..✖") == "10 violations; the drill ended too early to score the impact"
-    assert told("....!!") == "no request batch produced a valid result during the incident"
-    assert told("..✓✓") == "0 violations"
+@pytest.mark.parametrize(
+    ("verdicts", "expected"),
+    [
+        ("..✖✖✓✓", "20 violations; no batch with impact started more than 20 s after the page"),
+        ("..✖✖✖✓✓", "30 violations; batches that started more than 20 s after the page account for 10 violations"),
+        (
+            "..✖✖✓",
+            "20 violations; no batch with impact started more than 20 s after the page; no recovery was confirmed",
+        ),
+        ("....!!", "no request batch produced a valid result during the incident"),
+        ("..✓✓", "none recorded"),
+    ],
+)
+def test_impact_is_split_at_the_target_time(verdicts: str, expected: str) -> None:
+    played = log(verdicts, *CURE)
+    assert describe_impact(played, score_drill(played, CARD.drill), CARD.drill) == expected
+
+
+def test_late_impact_is_reported_even_if_its_scored_share_rounds_to_zero() -> None:
+    played = replace(log("..✖✖✖✓✓", *CURE), unmitigated_violations=100_000)
+    score = score_drill(played, CARD.drill)
+    assert score.impact.preventable_share == 0
+    assert describe_impact(played, score, CARD.drill).endswith("account for 10 violations")

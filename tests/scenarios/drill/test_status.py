@@ -5,9 +5,9 @@ from __future__ import annotations
 from scenarios.catalog import load_incident
 from scenarios.drill.actions import parse_action, parse_drill_script
 from scenarios.drill.factory import plan_drill
+from scenarios.drill.text_prompt import TextPrompt
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
-from tui.cli.drill import _execute_command
 
 CARD = load_incident("stale-lock-holder").spec
 PLAN = plan_drill(CARD, 7, 2)
@@ -40,13 +40,13 @@ def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve() -> No
     shift = FakeSession(CARD, PLAN)
     shift.journal.page(ALERT)
     assert (
-        _execute_command("status\n", shift, CARD, PLAN)
-        == _execute_command("\n", shift, CARD, PLAN)
+        TextPrompt(shift, CARD, PLAN).execute("status\n")
+        == TextPrompt(shift, CARD, PLAN).execute("\n")
         == [f"  {shift.status}"]
     )
-    assert "note TEXT" in _execute_command("resolve\n", shift, CARD, PLAN)[0]
+    assert "note TEXT" in TextPrompt(shift, CARD, PLAN).execute("resolve\n")[0]
     assert (
-        _execute_command("note w1 was paused\n", shift, CARD, PLAN)
-        == _execute_command("resolve\n", shift, CARD, PLAN)
+        TextPrompt(shift, CARD, PLAN).execute("note w1 was paused\n")
+        == TextPrompt(shift, CARD, PLAN).execute("resolve\n")
         == []
     )

@@ -102,9 +102,9 @@ def test_comparison_groups_drills_by_seed(tmp_path: Path, capsys: pytest.Capture
     for name, one in (("ann", ago(1)), ("ben", ago(1, well=False)), ("cyd", ago(1, "stale-config-read"))):
         write(tmp_path / f"{name}.json", one)
     assert run(["drills", *(str(tmp_path / f"{name}.json") for name in ("ann", "cyd", "ben"))]) == GOOD
-    first, second = capsys.readouterr().out.split("\n\n")
+    first, second, *_ = capsys.readouterr().out.split("\n\n")
     assert [line.split()[0] for line in first.splitlines()[2:]] == ["ann", "ben"]
-    assert second.startswith("stale-config-read, seed 7, level 2\n")
+    assert second.startswith("stale-config-read, seed 7, level 2, scoring rules 1\n")
 
 
 def test_interrupted_drill_is_listed_and_running_drill_is_not(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -162,8 +162,9 @@ def test_report_shows_each_change_with_its_isolated_effect() -> None:
     card = load_incident("stale-lock-holder").spec
     played = log("..✖✖✖✖", (24, "set", "ttl_ms=2000"))
     one = SavedDrill(FORMAT, 0.0, True, played, score_drill(played, card.drill))
-    assert "  changed    ttl_ms=2000: 10 → 10 violations (no effect)\n" in format_drill_report(card, one)
-    assert "  fix        fencing=on (minimal fix)\n" in format_drill_report(card, one)
+    report = " ".join(format_drill_report(one).split())
+    assert "ttl_ms=2000 [on its own: no effect]: 10 violations (batch 3) → 10 violations (batch 4)" in report
+    assert "fix fencing=on (minimal fix)" in report
     document = build_drill_json(one)
     assert document["changed"] == [
         {

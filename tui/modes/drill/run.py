@@ -23,12 +23,12 @@ from scenarios.drill.actions import Verb, parse_action
 from scenarios.drill.attach import serve_drill
 from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.completion import complete_line, explain_line
-from scenarios.drill.debrief import render_postmortem
 from scenarios.drill.effects import load_effects
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, score_and_save
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.plan import LEVELS, Plan
+from scenarios.drill.postmortem import render_postmortem
 from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
 from scenarios.drill.session import DrillSession
 from scenarios.run.runner import choose_seed

@@ -1,0 +1,154 @@
+"""Compares the results of several people, and finds the weak areas of each person and of the team.
+
+Invariants:
+- An average covers one version of the scoring rules.
+- An average omits the drills that `exclusion_reason` rejects.
+"""
+
+from __future__ import annotations
+
+import unicodedata
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
+from statistics import fmean, median
+
+import msgspec
+
+from scenarios.drill.debrief import describe_comparability
+from scenarios.drill.history import SavedDrill
+from scenarios.drill.results import Result, find_spec
+from scenarios.drill.score import PART_NAMES, Reason
+
+WEAK_PERCENT = 70  # a part or family whose average is below this share of its points is a weak area
+DEDUCTIONS_LISTED_MAX = 3
+
+
+class DeductionCount(msgspec.Struct, frozen=True):
+    """How many drills lost points for one reason, and the points that they lost in total."""
+
+    code: Reason
+    drills: int
+    points: float
+
+
+class Summary(msgspec.Struct, frozen=True):
+    """The averages of one person or of the team. Percentages are of the available points.
+
+    Attributes:
+        name: The person; empty for the team.
+        ack_s: The median time to acknowledge, of the drills with an acknowledgement.
+        mitigate_s: The median time to mitigate, of the drills that recovered.
+        weak_parts: The parts below `WEAK_PERCENT`, weakest first.
+        deductions: The most frequent reasons for lost points.
+        weak_families: The incident families whose mean score is below `WEAK_PERCENT`, weakest first.
+    """
+
+    name: str
+    drills: int
+    mean_score: float
+    recovered: int
+    diagnosed: int
+    ack_s: float | None
+    mitigate_s: float | None
+    part_percents: dict[str, int]
+    weak_parts: dict[str, int]
+    deductions: tuple[DeductionCount, ...]
+    weak_families: dict[str, int]
+
+
+class Comparison(msgspec.Struct, frozen=True):
+    """The summaries of the drills under one version of the rules.
+
+    Attributes:
+        people: Ordered by mean score, highest first.
+        same_drills: Whether everybody ran the same incidents, seeds and levels.
+    """
+
+    rules: int
+    people: tuple[Summary, ...]
+    team: Summary
+    same_drills: bool
+
+
+def exclusion_reason(drill: SavedDrill) -> str:
+    """Return why a drill is left out of averages, or "" if it counts."""
+    return drill.score.unscored_reason or describe_comparability(drill)
+
+
+def family_of(drill: SavedDrill) -> str:
+    spec = find_spec(drill)
+    return spec.scenario.family if spec is not None else "unknown"
+
+
+def compare(results: Iterable[Result]) -> list[Comparison]:
+    """Summarize the comparable results for each version of the rules, newest version first."""
+    by_rules: dict[int, list[Result]] = defaultdict(list)
+    for result in results:
+        if not exclusion_reason(result.drill):
+            by_rules[result.drill.log.rules].append(result)
+    return [_compare_people(rules, by_rules[rules]) for rules in sorted(by_rules, reverse=True)]
+
+
+def _compare_people(rules: int, results: Sequence[Result]) -> Comparison:
+    names: dict[str, str] = {}
+    drills: dict[str, list[SavedDrill]] = defaultdict(list)
+    for result in results:
+        key = " ".join(unicodedata.normalize("NFKC", result.person).casefold().split())
+        drills[names.setdefault(key, result.person)].append(result.drill)
+    people = sorted((_summarize(name, own) for name, own in drills.items()), key=lambda person: -person.mean_score)
+    exercises = {
+        frozenset((drill.log.plan.slug, drill.log.plan.seed, drill.log.plan.level) for drill in own)
+        for own in drills.values()
+    }
+    return Comparison(rules, tuple(people), _summarize("", [result.drill for result in results]), len(exercises) == 1)
+
+
+def _summarize(name: str, drills: Sequence[SavedDrill]) -> Summary:
+    scores = [drill.score for drill in drills]
+    part_shares: dict[str, list[float]] = defaultdict(list)
+    family_shares: dict[str, list[float]] = defaultdict(list)
+    for drill in drills:
+        family_shares[family_of(drill)].append(drill.score.total / 100)
+        for part, maximum in drill.score.max_points.items():
+            part_shares[PART_NAMES[part]].append(drill.score.parts[part] / maximum)
+    part_percents = _mean_percents(part_shares)
+    return Summary(
+        name=name,
+        drills=len(drills),
+        mean_score=round(fmean(score.total for score in scores), 1),
+        recovered=sum(score.recovered for score in scores),
+        diagnosed=sum(score.is_diagnosis_correct for score in scores),
+        ack_s=_median_s(score.times.acknowledge_s for score in scores),
+        mitigate_s=_median_s(score.times.recover_s for score in scores),
+        part_percents=part_percents,
+        weak_parts=_weakest(part_percents),
+        deductions=_frequent_deductions(drills),
+        weak_families=_weakest(_mean_percents(family_shares)),
+    )
+
+
+def _mean_percents(shares: dict[str, list[float]]) -> dict[str, int]:
+    return {name: round(100 * fmean(values)) for name, values in shares.items()}
+
+
+def _weakest(percents: dict[str, int]) -> dict[str, int]:
+    weak = [(name, percent) for name, percent in percents.items() if percent < WEAK_PERCENT]
+    return dict(sorted(weak, key=lambda item: item[1]))
+
+
+def _median_s(times: Iterable[float | None]) -> float | None:
+    known = [seconds for seconds in times if seconds is not None]
+    return round(median(known), 1) if known else None
+
+
+def _frequent_deductions(drills: Sequence[SavedDrill]) -> tuple[DeductionCount, ...]:
+    """Return the reasons that occur in the most drills. Among equally frequent ones, the costliest come first."""
+    occurrences = Counter[Reason]()
+    points: dict[Reason, float] = defaultdict(float)
+    for drill in drills:
+        occurrences.update({deduction.code for deduction in drill.score.deductions})
+        for deduction in drill.score.deductions:
+            points[deduction.code] += deduction.points
+    counts = [DeductionCount(code, occurrences[code], round(lost, 1)) for code, lost in points.items()]
+    counts.sort(key=lambda count: (-count.drills, -count.points))
+    return tuple(counts[:DEDUCTIONS_LISTED_MAX])

@@ -1,0 +1,75 @@
+"""Expresses the customer impact of a drill's batches in the incident's business unit, such as "orders charged twice".
+
+Invariant: a count is never converted. A drill whose batches were saved without the unit is reported in violations.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+import msgspec
+
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log import SERVED_MIN, BatchResult, DrillLog
+from scenarios.spec.drill import DrillSpec
+
+
+def format_count(count: int, one: str, many: str = "") -> str:
+    """Format a count with its noun: `1 batch`, `1,200 batches`. The plural defaults to the singular plus "s"."""
+    return f"{count:,} {one if count == 1 else many or one + 's'}"
+
+
+def format_duration(seconds: float) -> str:
+    """Format a duration to the second: `45 s`, `2 min 5 s`."""
+    minutes, rest = divmod(round(seconds), 60)
+    if not minutes:
+        return f"{rest} s"
+    return f"{minutes} min {rest} s" if rest else f"{minutes} min"
+
+
+def impacted_batches(log: DrillLog) -> list[BatchResult]:
+    """Return the batches that have a valid result and are not clean."""
+    return [batch for batch in log.valid_affected if not batch.clean]
+
+
+class ImpactMeter(msgspec.Struct, frozen=True):
+    """Counts and describes impact in one unit. Without `is_business_unit`, the count is the oracle's violations."""
+
+    one: str = "violation"
+    many: str = "violations"
+    is_business_unit: bool = False
+
+    @classmethod
+    def for_drill(cls, log: DrillLog, drill: DrillSpec) -> ImpactMeter:
+        """Return the incident's unit if every batch with violations was measured in it."""
+        unit = drill.impact
+        if unit is not None and all(batch.truth.impact is not None for batch in log.valid_affected if batch.violations):
+            return cls(unit.one, unit.many, is_business_unit=True)
+        if log.plan.slug == LAB:
+            return cls("second with an alert firing", "seconds with an alert firing")
+        return cls()
+
+    def count(self, batches: Iterable[BatchResult]) -> int:
+        return sum((batch.truth.impact or 0) if self.is_business_unit else batch.violations for batch in batches)
+
+    def format(self, count: int) -> str:
+        return format_count(count, self.one, self.many)
+
+    def describe(self, batches: Sequence[BatchResult]) -> str:
+        """Describe the impact of batches: the count, failures that the unit does not cover, and unserved requests."""
+        count = self.count(batches)
+        other = sum(batch.violations for batch in batches if not self.count([batch]))
+        shares = [batch.served for batch in batches if batch.served < SERVED_MIN]
+        parts = [self.format(count)] if count or not (other or shares) else []
+        if other:
+            parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
+        if shares:
+            extent = "only" if len(batches) == 1 else "at worst"
+            parts.append(f"{extent} {min(shares):.0%} of requests served")
+        return ", ".join(parts)
+
+    def describe_batch(self, batch: BatchResult) -> str:
+        """Describe the result of one batch in a few words."""
+        if batch.invalid:
+            return f"not scored ({'host overloaded' if batch.host_overloaded else 'no valid result'})"
+        return "clean" if batch.clean else self.describe([batch])

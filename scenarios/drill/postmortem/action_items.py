@@ -1,0 +1,200 @@
+"""The action items of a post-mortem, from the incident spec and the settings in effect when the drill ended.
+
+Invariants:
+- An item is done exactly if all of its settings were in effect at the end.
+- A setting that an item recommends is not listed again, neither as applied nor as one to revert.
+- A recommended setting that was measured to worsen the impact on its own comes with an explanation.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.debrief import rate_setting
+from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence
+from scenarios.drill.rating import Rating
+from scenarios.drill.score import Assessment
+from scenarios.spec.drill import ActionItem
+
+_ASSIGNMENT = re.compile(r"\b\w+=[\w+.-]*\w")
+_KINDS = ("mitigate", "remediate", "prevent", "detect")  # by urgency
+
+
+class FollowUp(msgspec.Struct, frozen=True):
+    """An action item. `settings` are the `SETTING=VALUE` changes that complete it."""
+
+    kind: str
+    text: str
+    done: bool = False
+    settings: tuple[str, ...] = ()
+
+
+def list_follow_ups(facts: IncidentFacts) -> list[FollowUp]:
+    """Return the action items: completed ones first, then open ones by urgency."""
+    changed = _responder_settings(facts)
+    in_effect = _settings_in_effect(facts, changed)
+    recommended = _substitute_equivalents(facts, _recommended_items(facts), changed)
+    items = [_resolve_item(facts, item, in_effect, changed) for item in recommended]
+    covered = {setting for item in items for setting in item.settings}
+    if facts.is_lab:
+        items.append(_lab_repair(facts))
+    else:
+        items += _responder_changes(facts, [setting for setting in changed if setting not in covered])
+        items += _missing_fix(facts, covered | in_effect)
+        items += _remediation(facts, items)
+    if facts.impacted and not facts.log.alerts and all(item.kind != "detect" for item in items):
+        items.append(FollowUp("detect", "Add an alert for this failure: none fired."))
+    return sorted(items, key=lambda item: (not item.done, _KINDS.index(item.kind)))
+
+
+def list_untracked_remedies(facts: IncidentFacts) -> list[str]:
+    """Return the fixes that a spec without action items gives only as text, so that their status is unknown."""
+    drill = facts.spec.drill
+    if drill.action_items:
+        return []
+    return [text for text in drill.fixing_actions if not _named_settings(facts, text)]
+
+
+def _recommended_items(facts: IncidentFacts) -> list[ActionItem]:
+    drill = facts.spec.drill
+    if drill.action_items:
+        return [item for item in drill.action_items if item.kind != "remediate" or facts.impacted]
+    items = [ActionItem(text=text, settings=_named_settings(facts, text)) for text in drill.fixing_actions]
+    return [item for item in items if item.settings]
+
+
+def _substitute_equivalents(facts: IncidentFacts, items: list[ActionItem], changed: list[str]) -> list[ActionItem]:
+    """Accept the responder's value for an item's setting if it is a measured fix that no item names."""
+    named = {setting for item in items for setting in item.settings}
+    equivalents = {
+        setting.partition("=")[0]: setting
+        for setting in changed
+        if setting not in named and rate_setting(facts.drill.effects, setting)[0] is Rating.FIXES
+    }
+    substituted = []
+    for item in items:
+        settings = tuple(equivalents.pop(setting.partition("=")[0], setting) for setting in item.settings)
+        substituted.append(msgspec.structs.replace(item, settings=settings))
+    return substituted
+
+
+def _named_settings(facts: IncidentFacts, text: str) -> tuple[str, ...]:
+    known = {f"{setting.name}={value}" for setting in facts.spec.settings for value in setting.values}
+    return tuple(found for found in _ASSIGNMENT.findall(text) if found in known)
+
+
+def _responder_settings(facts: IncidentFacts) -> list[str]:
+    """Return the responder's last value for each setting, unless it restores the value that the setting had."""
+    if facts.is_lab:  # its settings stand for one-off operations
+        return []
+    last = {
+        record.action.argument.partition("=")[0]: record.action.argument
+        for record in facts.log.actions
+        if record.action.verb == Verb.MITIGATE
+    }
+    return [setting for name, setting in last.items() if setting != _unmitigated_setting(facts, name)]
+
+
+def _unmitigated_setting(facts: IncidentFacts, name: str) -> str:
+    """Return `NAME=VALUE` as it would be during the incident without the responder; "" for an unknown setting."""
+    released = (release.setting for release in facts.log.plan.releases if release.setting.startswith(f"{name}="))
+    broken = (f"{name}={setting.broken}" for setting in facts.spec.settings if setting.name == name)
+    return next(released, "") or next(broken, "")
+
+
+def _settings_in_effect(facts: IncidentFacts, changed: Iterable[str]) -> set[str]:
+    final = {setting.name: _unmitigated_setting(facts, setting.name) for setting in facts.spec.settings}
+    final |= {setting.partition("=")[0]: setting for setting in changed}
+    return set(final.values())
+
+
+def _resolve_item(facts: IncidentFacts, item: ActionItem, in_effect: set[str], changed: list[str]) -> FollowUp:
+    missing = [setting for setting in item.settings if setting not in in_effect]
+    applied = [setting for setting in item.settings if setting in changed]
+    done = bool(item.settings) and not missing
+    notes = [as_sentence(item.text)]
+    if done and not applied:
+        notes.append(f"Already in place: {_join(item.settings)}.")
+    if applied:
+        notes.append(f"Applied during the incident: {_join(applied)}.")
+    if missing:
+        notes.append(_describe_missing(missing, changed))
+    notes += [note for setting in item.settings if (note := _explain_harm(facts, setting, in_effect))]
+    return FollowUp(item.kind, " ".join(notes), done, item.settings)
+
+
+def _describe_missing(missing: list[str], changed: list[str]) -> str:
+    names = {setting.partition("=")[0] for setting in missing}
+    replaced = [setting for setting in changed if setting.partition("=")[0] in names]
+    return f"Requires {_join(missing)}{f' in place of {_join(replaced)}' if replaced else ''}."
+
+
+def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> str:
+    """Explain a recommended setting that worsens the impact on its own, or that did so in this drill."""
+    effects = facts.drill.effects
+    rating, served_note = rate_setting(effects, setting)
+    if effects is None or rating is not Rating.WORSENS:
+        was_harmful = _assessment(facts, setting) is Assessment.HARMFUL
+        return f"{setting} increased the impact in this drill; test it first." if was_harmful else ""
+    measured = f"On its own, {setting} worsens the impact{f' ({served_note})' if served_note else ''}"
+    if not effects.minimal_fix:
+        return f"{measured}, so use it only after the root cause is fixed."
+    if in_effect.issuperset(effects.minimal_fix):
+        return f"{measured}, so it depends on {_join(effects.minimal_fix)} staying in place."
+    return f"{measured}, so use it only together with {_join(effects.minimal_fix)}."
+
+
+def _assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
+    """Return how the score assessed a change of the responder, or else what the measured effects say about it."""
+    for change in facts.drill.score.changes:
+        action = facts.log.actions[change.action].action
+        if action.argument == setting and change.assessment is not Assessment.REPEATED:
+            return change.assessment
+    rating, _ = rate_setting(facts.drill.effects, setting)
+    if rating is None:
+        return None
+    return {Rating.NONE: Assessment.NEEDLESS, Rating.WORSENS: Assessment.HARMFUL}.get(rating, Assessment.HELPFUL)
+
+
+def _responder_changes(facts: IncidentFacts, settings: Iterable[str]) -> Iterator[FollowUp]:
+    """Yield an item for each remaining change: done if it helped, and otherwise a request to revert or review it."""
+    for setting in settings:
+        assessment = _assessment(facts, setting)
+        if assessment in (Assessment.NEEDLESS, Assessment.HARMFUL):
+            yield FollowUp("mitigate", f"Revert {setting}: the change was {assessment}.")
+        elif assessment is None:
+            yield FollowUp("mitigate", f"Decide whether to keep {setting}: its effect on its own was not measured.")
+        else:
+            yield FollowUp("mitigate", f"Set {setting}.", done=True, settings=(setting,))
+
+
+def _missing_fix(facts: IncidentFacts, accounted_for: set[str]) -> Iterator[FollowUp]:
+    """Yield the rest of the minimal fix if the service has not recovered and no other item asks for it."""
+    fix = facts.drill.effects.minimal_fix if facts.drill.effects is not None else ()
+    missing = tuple(setting for setting in fix if setting not in accounted_for)
+    if missing and facts.impacted and not facts.recovery_batches:
+        extent = "the minimal fix" if missing == fix else "part of the minimal fix"
+        yield FollowUp("mitigate", f"Set {_join(missing)}, {extent}.", settings=missing)
+
+
+def _remediation(facts: IncidentFacts, items: list[FollowUp]) -> list[FollowUp]:
+    if not facts.meter.count(facts.impacted) or any(item.kind == "remediate" for item in items):
+        return []
+    impact = facts.meter.format(facts.meter.count(facts.impacted))
+    return [FollowUp("remediate", f"Remediate the customer impact: {impact}. Changing a setting does not undo it.")]
+
+
+def _lab_repair(facts: IncidentFacts) -> FollowUp:
+    """Return the item for the fault itself. A restart or replacement restores the service, but may leave the fault."""
+    fault = as_sentence(facts.log.plan.root_cause)
+    if facts.recovery_batches and not facts.is_repaired:
+        return FollowUp("mitigate", f"Confirm that the fault is gone, as no crew repaired it: {fault}")
+    return FollowUp("mitigate", f"Repair the fault: {fault}", facts.is_repaired)
+
+
+def _join(settings: Iterable[str]) -> str:
+    return ", ".join(settings)

@@ -1,0 +1,357 @@
+"""Assembles the sections of a post-mortem. Each section function yields Markdown blocks; an empty one is omitted."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from cluster.text.escaping import escape_markdown, markdown_code
+from scenarios.drill.actions import Verb
+from scenarios.drill.debrief import (
+    assess_change,
+    describe_comparability,
+    explain_parts,
+    explain_penalties,
+    explain_wrong_diagnosis,
+    format_details,
+    group_changes,
+    last_note,
+    list_pages,
+    list_releases,
+    name_releases,
+)
+from scenarios.drill.history import SavedDrill
+from scenarios.drill.impact_units import format_count, format_duration
+from scenarios.drill.log import ActionRecord, current_pins, last_action, last_diagnosis
+from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
+from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence, capitalize, format_batches
+from scenarios.drill.postmortem.timeline import describe_alert, describe_change, list_events
+from scenarios.drill.rules.assessment import is_change
+from scenarios.spec.model import IncidentSpec
+
+Section = Callable[[IncidentFacts], Iterable[str]]
+_PINS_SHOWN_MAX = 10
+
+
+def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
+    """Render the post-mortem of a drill as Markdown."""
+    facts = IncidentFacts(drill, spec)
+    sections: dict[str, Section] = {
+        "Summary": _summary,
+        "Impact": _impact,
+        "Trigger": _trigger,
+        "Root cause": _root_cause,
+        "Detection": _detection,
+        "Response times": _response_times,
+        "Timeline": _timeline,
+        "Evidence": _evidence,
+        "What was tried": _changes,
+        "Action items": _action_items,
+        "Lessons learned": _lessons,
+        "Drill score": _score,
+    }
+    if not drill.log.valid_affected:  # nothing was observed that the other sections could describe
+        sections = {"Summary": _summary, "Timeline": _timeline}
+    blocks = [f"# Post-mortem: {escape_markdown(spec.scenario.title)}", _header(facts)]
+    for title, section in sections.items():
+        if content := list(section(facts)):
+            blocks += [f"## {title}", *content]
+    return "\n\n".join(blocks) + "\n"
+
+
+def _bullets(items: Iterable[str]) -> str:
+    return "\n".join(f"- {item}" for item in items)
+
+
+def _table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """Format a table whose cells are plain text."""
+    lines = [headings, ["---"] * len(headings), *([escape_markdown(cell) for cell in row] for row in rows)]
+    return "\n".join(f"| {' | '.join(line)} |" for line in lines)
+
+
+# ---- overview
+
+
+def _header(facts: IncidentFacts) -> str:
+    plan = facts.log.plan
+    service = facts.spec.drill.service
+    fields = {
+        "Date": time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(facts.drill.at_s)),
+        "Service": service.name if service is not None else "",
+        "Severity": _severity(facts),
+        "Responder": facts.drill.trainee or "not named",
+        "Status": _status(facts),
+        "Drill": f"{plan.slug}, level {plan.level}, seed {plan.seed}",
+    }
+    return _bullets(f"**{label}:** {escape_markdown(value)}" for label, value in fields.items() if value)
+
+
+def _severity(facts: IncidentFacts) -> str:
+    rated = f"SEV{facts.spec.drill.severity}"
+    declared = last_action(facts.log.actions, Verb.SEVERITY)
+    if declared is None:
+        return f"{rated} (the responder declared no severity)"
+    if f"SEV{declared.action.argument}" == rated:
+        return rated
+    return f"{rated} (the responder declared SEV{declared.action.argument})"
+
+
+def _status(facts: IncidentFacts) -> str:
+    if not facts.log.valid_affected:
+        status = "not observed"
+    elif not facts.impacted:
+        status = "no impact"
+    elif facts.resolved_s is not None:
+        status = "resolved"
+    elif facts.recovery_batches:
+        status = "recovered, but not marked as resolved"
+    else:
+        status = "recovery not confirmed" if facts.log.valid_affected[-1].clean else "ongoing"
+    return status if facts.drill.ended else f"{status} (the drill was interrupted)"
+
+
+def _summary(facts: IncidentFacts) -> Iterator[str]:
+    if not facts.log.valid_affected:
+        began = any(batch.affected for batch in facts.log.batches)
+        yield (
+            "No batch of requests produced a valid result during the incident, so its impact is unknown."
+            if began
+            else "The drill ended before any batch of requests completed during the incident."
+        )
+    else:
+        cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
+        yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
+    if note := last_note(facts.log):
+        yield "Responder's summary:"
+        yield f"> {escape_markdown(note)}"
+
+
+def _summarize_impact(facts: IncidentFacts) -> str:
+    if not facts.impacted:
+        return "No customer impact was recorded."
+    duration = format_duration(facts.impact_duration_s)
+    return f"The incident caused the following impact over {duration}: {facts.meter.describe(facts.impacted)}."
+
+
+def _summarize_outcome(facts: IncidentFacts) -> str:
+    if not facts.impacted:
+        return ""
+    if facts.mitigated_s is None:
+        if facts.log.valid_affected[-1].clean:
+            return "The last batch of requests was clean, but one batch does not confirm a recovery."
+        return "The service had not recovered when the drill ended."
+    if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
+        return "The service recovered without any change by the responder."
+    if facts.page_s is None:
+        return "The responder mitigated the incident, although no alert fired."
+    return f"The incident was mitigated {_relative_to_page(facts, facts.mitigated_s)}."
+
+
+def _relative_to_page(facts: IncidentFacts, at_s: float) -> str:
+    assert facts.page_s is not None
+    if at_s < facts.page_s:
+        return f"{format_duration(facts.page_s - at_s)} before the page"
+    return f"{format_duration(facts.log.elapsed_s(facts.page_s, at_s))} after the page"
+
+
+# ---- the incident
+
+
+def _impact(facts: IncidentFacts) -> Iterator[str]:
+    items = []
+    if impacted := facts.impacted:
+        began = facts.format_time(impacted[0].began_s)
+        ended = facts.format_time(impacted[-1].ended_s)
+        ongoing = ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected[-1] else ""
+        items += [
+            f"Total: {facts.meter.describe(impacted)}",
+            f"Duration: {format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
+            f"Extent: {format_batches(impacted)}, out of "
+            f"{format_count(len(facts.log.valid_affected), 'batch', 'batches')} of requests since the incident began",
+        ]
+    else:
+        items.append("None recorded")
+    if invalid := [batch for batch in facts.log.batches if batch.affected and batch.invalid]:
+        items.append(
+            f"Not counted: {format_count(len(invalid), 'run')} without a valid result ({format_batches(invalid)})"
+        )
+    if facts.spec.report.task:
+        items.append(f"Service objective: {facts.spec.report.task}")
+    yield _bullets(map(escape_markdown, items))
+
+
+def _trigger(facts: IncidentFacts) -> Iterator[str]:
+    items = [
+        f"{facts.format_time(release.at_s)}: {name_releases(facts.log, release)}"
+        for release in list_releases(facts.log)
+        if release.is_trigger
+    ]
+    if facts.faulted_batches:
+        first, *later = facts.faulted_batches
+        items += [f"{facts.format_time(first.began_s + fault.after_s)}: {fault.text}" for fault in first.truth.faults]
+        texts = {tuple(fault.text for fault in batch.truth.faults) for batch in facts.faulted_batches}
+        if later:
+            recurrence = "Recurred" if len(texts) == 1 else "Recurred, with variations,"
+            items.append(f"{recurrence} in {format_batches(later)}")
+    items += [
+        f"{facts.format_time(remark.at_s)}: the instructor injected an additional fault: {remark.text}"
+        for remark in facts.log.remarks
+        if remark.kind == "inject"
+    ]
+    if facts.spec.drill.trigger:
+        yield escape_markdown(as_sentence(facts.spec.drill.trigger))
+    elif not items:
+        yield "The drill's log does not record a fault or release that started the incident."
+    if items:
+        yield _bullets(map(escape_markdown, items))
+
+
+def _root_cause(facts: IncidentFacts) -> Iterator[str]:
+    score = facts.drill.score
+    yield escape_markdown(as_sentence(facts.log.plan.root_cause))
+    items = []
+    if facts.spec.drill.key_evidence:
+        items.append(as_sentence(f"Key signal: {facts.spec.drill.key_evidence}"))
+    if score.correct_details:
+        items.append(f"{facts.log.rubric.detail_question} {format_details(score.correct_details)}")
+    if not score.diagnosis:
+        items.append("The responder submitted no diagnosis.")
+    elif score.is_diagnosis_correct:
+        items.append("The responder identified this root cause.")
+    else:
+        reason = explain_wrong_diagnosis(facts.spec, score.diagnosis_id)
+        label = "That cause has a different symptom" if facts.is_lab else "Why it does not fit"
+        ruled_out = f" {as_sentence(f'{label}: {reason}')}" if reason else ""
+        items.append(as_sentence(f"The responder's diagnosis was incorrect: {score.diagnosis}") + ruled_out)
+    if score.detail and score.is_detail_correct is False:
+        items.append(f"The responder's answer to the detail question, “{score.detail}”, was not accepted.")
+    yield _bullets(map(escape_markdown, items))
+
+
+def _detection(facts: IncidentFacts) -> Iterator[str]:
+    if not facts.log.alerts:
+        yield "No alert fired."
+        return
+    first, *later = list_pages(facts.log)
+    items = [describe_alert(first.name, first.message)]
+    if facts.impacted:
+        delay_s = -facts.offset_s(facts.impacted[0].began_s)
+        relation = "after" if delay_s >= 0 else "before"
+        items.append(f"Time to detect: {format_duration(abs(delay_s))} {relation} the first batch with impact started")
+    if others := dict.fromkeys(alert.name for alert in later if alert.name != first.name):
+        items.append(f"Further alerts: {', '.join(others)}")
+    yield _bullets(map(escape_markdown, items))
+
+
+# ---- the response
+
+
+def _response_times(facts: IncidentFacts) -> Iterator[str]:
+    if facts.page_s is None:
+        return
+    diagnosis = last_diagnosis(facts.log.actions)
+    moments = {"Time to acknowledge": _moment(facts.first_action(Verb.ACKNOWLEDGE))}
+    if facts.log.rules > 1:
+        moments["Time to set a severity"] = _moment(facts.first_action(Verb.SEVERITY))
+        moments["Time to the first status update"] = _moment(facts.first_action(Verb.UPDATE))
+    moments["Time to the correct diagnosis"] = _moment(diagnosis) if facts.is_correct(diagnosis) else None
+    if facts.impacted:
+        moments["Time to mitigate"] = facts.mitigated_s
+    moments["Time to resolve"] = facts.resolved_s
+    rows = [
+        (label, "not reached" if at_s is None else _relative_to_page(facts, at_s)) for label, at_s in moments.items()
+    ]
+    yield _table(("Measure", "Result"), rows)
+    if facts.log.pauses:
+        yield "These times exclude the instructor's pauses. The timeline and the duration of the impact include them."
+
+
+def _moment(record: ActionRecord | None) -> float | None:
+    return None if record is None else record.at_s
+
+
+def _timeline(facts: IncidentFacts) -> Iterator[str]:
+    origin = "the start of the drill" if facts.page_s is None else "the first page"
+    yield f"Times are minutes and seconds from {origin} (T). Impact is measured per batch of requests."
+    yield _table(("Time", "Event"), ((facts.format_time(at_s), text) for at_s, text in list_events(facts)))
+
+
+def _evidence(facts: IncidentFacts) -> Iterator[str]:
+    relevant = {pin.target: pin.relevant for pin in facts.drill.score.pins}
+    pins = sorted(current_pins(facts.log.actions).items(), key=lambda pin: not relevant.get(pin[0], True))
+    items = []
+    for target, record in pins[:_PINS_SHOWN_MAX]:
+        text = f": {markdown_code(record.result)}" if record.result else " (whole file)"
+        items.append(
+            f"{markdown_code(target)}{text}{'' if relevant.get(target, True) else ' (not counted as evidence)'}"
+        )
+    if len(pins) > _PINS_SHOWN_MAX:
+        items.append(f"{len(pins) - _PINS_SHOWN_MAX} more")
+    yield "Pinned by the responder:" if pins else "The responder pinned no evidence."
+    if pins:
+        yield _bullets(items)
+    for batch in [batch for batch in facts.impacted if batch.truth.examples][:1]:
+        yield "Log lines that show the incident (batch:file:line):"
+        yield _bullets(
+            f"{markdown_code(f'{batch.number}:{example.file}:{example.number}')}: {escape_markdown(example.shows)}"
+            for example in batch.truth.examples
+        )
+
+
+def _changes(facts: IncidentFacts) -> Iterator[str]:
+    rows: list[tuple[float, str, str, str]] = []
+    for group in group_changes(facts.log):
+        for record in group.records:
+            effect = group.describe(facts.meter)
+            if len(group.records) > 1 and group.after is not None:
+                effect = f"{len(group.records)} changes combined: {effect}"
+            rows.append((record.at_s, describe_change(facts, record), effect, assess_change(facts.drill, record)))
+    for record in facts.log.actions:
+        if record.action.verb == Verb.RESTART:
+            change = f"Restarted {record.action.argument}"
+            rows.append((record.at_s, change, "not measured separately", assess_change(facts.drill, record)))
+    if not rows:
+        yield "The responder changed nothing."
+        return
+    yield _table(
+        ("Time", "Change", "Observed effect", "Assessment"),
+        (
+            (facts.format_time(at_s), change, effect, assessment or "not assessed")
+            for at_s, change, effect, assessment in sorted(rows, key=lambda row: row[0])
+        ),
+    )
+
+
+# ---- follow-up
+
+
+def _action_items(facts: IncidentFacts) -> Iterator[str]:
+    if items := list_follow_ups(facts):
+        yield _bullets(
+            f"[{'x' if item.done else ' '}] **{item.kind.capitalize()}:** {escape_markdown(item.text)}"
+            for item in items
+        )
+    if remedies := list_untracked_remedies(facts):
+        yield "For reference, the usual remedies for this failure are:"
+        yield _bullets(map(escape_markdown, remedies))
+
+
+def _lessons(facts: IncidentFacts) -> Iterator[str]:
+    if lesson := " ".join(facts.spec.drill.lesson.split()):
+        yield escape_markdown(lesson)
+
+
+def _score(facts: IncidentFacts) -> Iterator[str]:
+    score = facts.drill.score
+    if score.unscored_reason:
+        yield escape_markdown(as_sentence(f"Not scored: {score.unscored_reason}"))
+        return
+    caveat = describe_comparability(facts.drill)
+    total = f"{score.total} of 100 under scoring rules {facts.log.rules}."
+    yield escape_markdown(f"{total} {as_sentence(f'Not comparable with other scores: {caveat}')}" if caveat else total)
+    rows = [
+        (capitalize(part.name), f"{part.points:g} of {part.maximum}", part.reason)
+        for part in explain_parts(facts.drill, facts.spec)
+    ]
+    rows += [("Penalty", f"−{points:g}", reason) for points, reason in explain_penalties(facts.drill)]
+    yield _table(("Part", "Points", "Reason"), rows)

@@ -1,0 +1,132 @@
+"""The moments and quantities of a drill that several sections of its post-mortem state, each computed once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import groupby
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.history import SavedDrill
+from scenarios.drill.impact_units import ImpactMeter, impacted_batches
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log import (
+    RECOVERY_BATCHES,
+    ActionOutcome,
+    ActionRecord,
+    BatchResult,
+    last_action,
+    last_diagnosis,
+    recovered_at,
+    recovered_since,
+)
+from scenarios.drill.rules.v2 import _recovered_at
+from scenarios.spec.model import IncidentSpec
+
+REPAIR = "repair=yes"  # the lab drill's operation that sends a repair crew
+
+
+class IncidentFacts:
+    """A saved drill, read as the history of an incident. Times are seconds since the drill started.
+
+    Attributes:
+        impacted: The batches with customer impact.
+        page_s: When the first alert fired, if one did.
+        recovery_batches: The final run of clean batches, if it is long enough to count as recovery.
+    """
+
+    def __init__(self, drill: SavedDrill, spec: IncidentSpec) -> None:
+        self.drill = drill
+        self.spec = spec
+        self.log = log = drill.log
+        self.is_lab = log.plan.slug == LAB
+        self.meter = ImpactMeter.for_drill(log, spec.drill)
+        self.impacted = impacted_batches(log)
+        self.page_s = log.alerts[0].at_s if log.alerts else None
+        since_s = recovered_since(log.valid_affected)
+        self.recovery_batches = [
+            batch for batch in log.valid_affected if since_s is not None and batch.began_s >= since_s
+        ]
+
+    def offset_s(self, at_s: float) -> int:
+        """Return the whole seconds from the page to a moment, or from the drill's start if no alert fired."""
+        return round(at_s - (self.page_s or 0.0))
+
+    def format_time(self, at_s: float) -> str:
+        """Format a moment relative to the page: `T+1:05`, `T−0:03`."""
+        offset_s = self.offset_s(at_s)
+        minutes, seconds = divmod(abs(offset_s), 60)
+        return f"T{'−' if offset_s < 0 else '+'}{minutes}:{seconds:02}"
+
+    def first_action(self, verb: Verb) -> ActionRecord | None:
+        return next((record for record in self.log.actions if record.action.verb == verb), None)
+
+    @property
+    def impact_duration_s(self) -> int:
+        """The time from the start of the first impacted batch to the end of the last. Requires some impact."""
+        return self.offset_s(self.impacted[-1].ended_s) - self.offset_s(self.impacted[0].began_s)
+
+    @property
+    def faulted_batches(self) -> list[BatchResult]:
+        """The batches in which the incident's own faults were recorded."""
+        return [batch for batch in self.log.batches if batch.affected and batch.truth.faults]
+
+    @property
+    def mitigated_s(self) -> float | None:
+        """The moment that the score counts as the mitigation; None if there was no impact or no recovery."""
+        if not self.impacted:
+            return None
+        return recovered_at(self.log, self.log.valid_affected) if self.log.rules == 1 else _recovered_at(self.log)
+
+    @property
+    def confirmed_s(self) -> float | None:
+        """When enough consecutive clean batches had ended to confirm the recovery."""
+        batches = self.recovery_batches
+        return batches[RECOVERY_BATCHES - 1].ended_s if len(batches) >= RECOVERY_BATCHES else None
+
+    @property
+    def resolved_s(self) -> float | None:
+        """When the responder had resolved the incident and the recovery was confirmed."""
+        request = last_action(self.log.actions, Verb.RESOLVE)
+        if request is None or self.confirmed_s is None or not self.is_resolve_accepted(request):
+            return None
+        return max(request.at_s, self.confirmed_s)
+
+    def is_resolve_accepted(self, request: ActionRecord) -> bool:
+        """Return whether the console accepted a `resolve`, which requires that the latest batch was clean."""
+        completed = [batch for batch in self.log.valid_affected if batch.ended_s <= request.at_s]
+        return bool(completed) and completed[-1].clean
+
+    def is_correct(self, diagnosis: ActionRecord | None) -> bool:
+        return diagnosis is not None and diagnosis.action.root_cause_id == self.log.plan.root_cause_id
+
+    @property
+    def is_repaired(self) -> bool:
+        """Whether a repair crew finished its work on the right fault, in a lab drill."""
+        if self.log.rules > 1:
+            return any(record.outcome is ActionOutcome.REPAIRED for record in self.log.actions)
+        return any(
+            record.delayed_until_s and self.is_correct(last_diagnosis(self.log.actions[:index]))
+            for index, record in enumerate(self.log.actions)
+            if record.action.verb == Verb.MITIGATE and record.action.argument == REPAIR
+        )
+
+
+def format_batches(batches: Iterable[BatchResult]) -> str:
+    """Name batches by their numbers, with ranges: `batch 3`, `batches 3–5, 7`."""
+    numbers = sorted({batch.number for batch in batches})
+    ranges = []
+    for _, run in groupby(enumerate(numbers), key=lambda item: item[1] - item[0]):
+        first, *rest = (number for _, number in run)
+        ranges.append(f"{first}–{rest[-1]}" if rest else str(first))
+    return f"{'batch' if len(numbers) == 1 else 'batches'} {', '.join(ranges)}"
+
+
+def capitalize(text: str) -> str:
+    """Capitalize the first letter, unless the first word is an identifier such as `w1`."""
+    return text[:1].upper() + text[1:] if text.partition(" ")[0].isalpha() else text
+
+
+def as_sentence(text: str) -> str:
+    """Collapse the spaces in a phrase, capitalize it and end it with a full stop."""
+    phrase = capitalize(" ".join(text.split()))
+    return phrase if phrase.endswith((".", "?", "!")) else f"{phrase}."

@@ -1,0 +1,141 @@
+"""Reads the drill results that people share: the files that `drill --out`, `drill --json` and `drills --json` write.
+
+Invariants:
+- Reading a result only parses JSON. It needs no installed incident and runs no incident code.
+- A drill that occurs in several files, or several times in one, is returned once.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE, NewerFormat, UsageError
+from cluster.text.documents import DocumentError, decode_json
+from cluster.text.input_files import input_name, read_text
+from cluster.text.input_limits import DRILL_BYTES_MAX
+from scenarios.catalog import find_entry
+from scenarios.drill.history import FORMAT, SavedDrill, validate
+from scenarios.drill.lab.faults import LAB, build_spec
+from scenarios.spec.drill import DrillSpec
+from scenarios.spec.model import IncidentSpec, ScenarioInfo
+
+T = TypeVar("T")
+
+
+class Result(msgspec.Struct, frozen=True):
+    """A drill and the person who ran it: the name saved in the drill, or else the name of its file."""
+
+    person: str
+    drill: SavedDrill
+
+
+class ResultSet(msgspec.Struct, frozen=True):
+    """Distinct results, and the names of the files that repeated one of them, once per repeat."""
+
+    results: tuple[Result, ...]
+    duplicates: tuple[str, ...] = ()
+
+
+class _Envelope(msgspec.Struct, frozen=True):
+    """The fields that tell a single drill (`format`) from a list (`drills`, with a person for each in `names`)."""
+
+    format: int = 0
+    drills: list[msgspec.Raw] | None = None
+    names: list[str] = []
+
+
+def read_results(arguments: Sequence[str]) -> ResultSet:
+    """Read files, and the `*.json` files of directories. Raise `UsageError` if one is invalid or there are none."""
+    paths = [
+        path
+        for name in arguments
+        for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])
+    ]
+    if not paths:
+        raise UsageError(f"{', '.join(arguments)}: no saved drills (*.json) found")
+    stems = Counter(path.stem for path in set(paths))
+    distinct: dict[bytes, Result] = {}
+    duplicates: list[str] = []
+    for path in paths:
+        for result in _read_file(str(path), path.stem if stems[path.stem] == 1 else str(path)):
+            identity = _identity(result.drill)
+            if identity in distinct:
+                duplicates.append(input_name(str(path)))
+            else:
+                distinct[identity] = result
+    return ResultSet(tuple(distinct.values()), tuple(duplicates))
+
+
+def find_spec(drill: SavedDrill) -> IncidentSpec | None:
+    """Return the spec saved with a drill. For format 1, which saved none, return the installed one if there is one."""
+    plan = drill.log.plan
+    if drill.spec is not None:
+        return drill.spec
+    if plan.slug == LAB:
+        return build_spec(plan.seed)
+    try:
+        return find_entry(plan.slug).spec
+    except UsageError:
+        return None
+
+
+def spec_for_reports(drill: SavedDrill) -> IncidentSpec:
+    """Return the drill's spec, or else one that has only the incident's name."""
+    slug = drill.log.plan.slug
+    return find_spec(drill) or IncidentSpec(
+        scenario=ScenarioInfo(slug, title=slug), processes=(), settings=(), drill=DrillSpec()
+    )
+
+
+def _identity(drill: SavedDrill) -> bytes:
+    """Return a digest that is equal for copies of one drill, even if their name or score was edited."""
+    return hashlib.sha256(msgspec.json.encode((drill.at_s, drill.log), order="deterministic")).digest()
+
+
+def _read_file(path: str, default_person: str) -> Iterator[Result]:
+    name = input_name(path)
+    text = read_text(path, DRILL_BYTES_MAX)
+    envelope = _decode_document(text, _Envelope, name)
+    if envelope.drills is None:
+        _check_version(envelope.format, name)
+        drill = _validated(_decode_document(text, SavedDrill, name), name)
+        yield Result(drill.trainee or default_person, drill)
+        return
+    names = dict(enumerate(envelope.names))
+    for index, item in enumerate(envelope.drills):
+        location = f"{name}: drills[{index}]"
+        _check_version(_decode_item(item, _Envelope, location).format, location)
+        drill = _validated(_decode_item(item, SavedDrill, location), location)
+        yield Result(drill.trainee or names.get(index) or default_person, drill)
+
+
+def _decode_document(text: str, kind: type[T], name: str) -> T:
+    try:
+        return decode_json(text, kind)
+    except DocumentError as error:
+        raise UsageError(f"{error.location(name)}: not a saved drill: {error.reason}") from None
+
+
+def _decode_item(item: msgspec.Raw, kind: type[T], location: str) -> T:
+    """Decode one element of a document whose limits `decode_json` has already checked."""
+    try:
+        return msgspec.json.decode(item, type=kind)
+    except UNDECODABLE as error:
+        raise UsageError(f"{location}: not a saved drill: {error}") from None
+
+
+def _check_version(version: int, location: str) -> None:
+    if version > FORMAT:
+        raise NewerFormat(location, "drill", version, FORMAT)
+
+
+def _validated(drill: SavedDrill, location: str) -> SavedDrill:
+    if problem := validate(drill):
+        raise UsageError(f"{location}: not a saved drill: {problem}")
+    return drill

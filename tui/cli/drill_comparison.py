@@ -1,0 +1,244 @@
+"""Formats the comparison that `faultline drills FILES` prints, as text tables and as CSV."""
+
+from __future__ import annotations
+
+import csv
+import io
+import time
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from rich.cells import cell_len
+
+from cluster.text.escaping import escape_csv_cell
+from cluster.text.plaintext import mask_controls
+from scenarios.drill.comparison import WEAK_PERCENT, Comparison, Summary, compare, exclusion_reason, family_of
+from scenarios.drill.debrief import explain_penalties
+from scenarios.drill.history import SavedDrill
+from scenarios.drill.impact_units import format_count
+from scenarios.drill.results import Result, ResultSet
+from scenarios.drill.score import PART_NAMES
+from tui.cli.wrapping import columns, wrap_words
+
+CsvRow = dict[str, str | float | None]
+
+_LEGEND = "TTA, TTM: time from the page to acknowledge and to mitigate (medians in averages)."
+_SHORT_PART_NAMES = {"recovery": "recov", "diagnosis": "diag", "evidence": "evid", "communication": "comms"}
+_CSV_COLUMNS = (
+    "row",
+    "name",
+    "rules",
+    "incident",
+    "family",
+    "level",
+    "seed",
+    "date",
+    "excluded",
+    "drills",
+    "score",
+    *(f"{name}_percent" for name in PART_NAMES.values()),
+    "penalty_points",
+    "hints",
+    "ack_s",
+    "mitigate_s",
+    "recovered",
+    "diagnosed",
+    "weak_parts",
+    "deductions",
+    "weak_families",
+)
+
+
+def format_comparison(found: ResultSet) -> str:
+    """Format a table for each exercise, the averages and weak areas per person, and notes on what was left out."""
+    if not found.results:
+        return "These files contain no drills."
+    groups: dict[tuple[str, int, int, int], list[Result]] = {}
+    for result in found.results:
+        plan = result.drill.log.plan
+        groups.setdefault((plan.slug, plan.seed, plan.level, result.drill.log.rules), []).append(result)
+    blocks = [list(_exercise_lines(results)) for results in groups.values()]
+    for comparison in compare(found.results):
+        if comparison.team.drills > 1:
+            blocks.append(list(_average_lines(comparison)))
+        blocks.append(list(_weak_area_lines(comparison)))
+    blocks.append([line for note in (_LEGEND, *list_notes(found)) for line in _wrap(note, "", "  ")])
+    return "\n\n".join("\n".join(lines) for lines in blocks)
+
+
+def list_notes(found: ResultSet) -> Iterator[str]:
+    """Yield what a reader must know to interpret the averages."""
+    if len({result.drill.log.rules for result in found.results}) > 1:
+        yield "Scores under different scoring rules are not comparable, so each version has its own averages."
+    excluded = Counter(filter(None, (exclusion_reason(result.drill) for result in found.results)))
+    for reason, count in excluded.items():
+        yield f"* Not comparable, and left out of averages ({format_count(count, 'drill')}): {reason}."
+    if found.duplicates:
+        files = ", ".join(dict.fromkeys(found.duplicates))
+        yield f"Ignored {format_count(len(found.duplicates), 'duplicate')} of a drill already read, in {files}."
+
+
+def _wrap(text: str, first: str, rest: str) -> list[str]:
+    return wrap_words(mask_controls(text), max(len(rest) + 20, columns()), first=first, rest=rest)
+
+
+def _table(headings: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
+    """Align a table whose first column is a name. Headings are abbreviated if it is wider than the terminal."""
+    lines = _align([headings, *rows])
+    if max(map(cell_len, lines)) > columns():
+        lines = _align([[_SHORT_PART_NAMES.get(heading, heading) for heading in headings], *rows])
+    return lines
+
+
+def _align(rows: Sequence[Sequence[str]]) -> list[str]:
+    cells = [[mask_controls(cell) for cell in row] for row in rows]
+    name_width, *widths = (max(map(cell_len, column)) for column in zip(*cells, strict=True))
+    return [
+        f"  {name}{' ' * (name_width - cell_len(name))}"
+        + "".join(f"  {cell:>{width}}" for cell, width in zip(rest, widths, strict=True))
+        for name, *rest in cells
+    ]
+
+
+def _exercise_lines(results: Sequence[Result]) -> Iterator[str]:
+    log = results[0].drill.log
+    yield mask_controls(f"{log.plan.slug}, seed {log.plan.seed}, level {log.plan.level}, scoring rules {log.rules}")
+    parts = [part for part in PART_NAMES if any(part in result.drill.score.max_points for result in results)]
+    rows = []
+    for result in sorted(results, key=lambda item: (bool(exclusion_reason(item.drill)), -item.drill.score.total)):
+        score = result.drill.score
+        total = "–" if score.unscored_reason else str(score.total)
+        penalty = _penalty_points(result.drill)
+        rows.append(
+            (
+                result.person,
+                f"{total}*" if exclusion_reason(result.drill) else total,
+                *(f"{score.parts[part]:g}" if part in score.max_points else "–" for part in parts),
+                f"−{penalty:g}" if penalty else "0",
+                _seconds(score.times.acknowledge_s),
+                _seconds(score.times.recover_s),
+            )
+        )
+    yield from _table(("", "score", *(PART_NAMES[part] for part in parts), "penalty", "TTA", "TTM"), rows)
+
+
+def _penalty_points(drill: SavedDrill) -> float:
+    return round(sum(points for points, _ in explain_penalties(drill)), 1)
+
+
+def _seconds(seconds: float | None) -> str:
+    return "never" if seconds is None else f"{seconds:.0f} s"
+
+
+def _summaries(comparison: Comparison) -> list[tuple[str, Summary]]:
+    people = [(person.name, person) for person in comparison.people]
+    return [*people, ("(team)", comparison.team)] if len(people) > 1 else people
+
+
+def _average_lines(comparison: Comparison) -> Iterator[str]:
+    yield f"Averages, scoring rules {comparison.rules}"
+    parts = list(comparison.team.part_percents)
+    rows = [
+        (
+            name,
+            str(summary.drills),
+            f"{summary.mean_score:.0f}",
+            *(f"{summary.part_percents[part]}%" if part in summary.part_percents else "–" for part in parts),
+            _seconds(summary.ack_s),
+            _seconds(summary.mitigate_s),
+        )
+        for name, summary in _summaries(comparison)
+    ]
+    yield from _table(("", "drills", "score", *parts, "TTA", "TTM"), rows)
+    if not comparison.same_drills:
+        yield from _wrap("People ran different incidents, seeds or levels, so the ranking is approximate.", "  ", "  ")
+
+
+def _weak_area_lines(comparison: Comparison) -> Iterator[str]:
+    yield f"Weak areas, scoring rules {comparison.rules} (parts and families below {WEAK_PERCENT}%)"
+    for name, summary in _summaries(comparison):
+        areas = {
+            "parts": _format_percents(summary.weak_parts),
+            "deductions": _format_deductions(summary),
+            "families": _format_percents(summary.weak_families),
+        }
+        yield f"  {mask_controls(name)}{'' if any(areas.values()) else ': none'}"
+        for label, text in areas.items():
+            if text:
+                yield from _wrap(text, f"    {label:<12}", " " * 16)
+
+
+def _format_percents(percents: dict[str, int]) -> str:
+    return ", ".join(f"{name} {percent}%" for name, percent in percents.items())
+
+
+def _format_deductions(summary: Summary) -> str:
+    return ", ".join(
+        f"{count.code.replace('_', ' ')} ({count.drills} of {format_count(summary.drills, 'drill')})"
+        for count in summary.deductions
+    )
+
+
+# ---- CSV
+
+
+def format_csv(found: ResultSet) -> str:
+    """Format one table with a row for each drill, each person and the team. The `row` column says which it is."""
+    rows = [_drill_row(result) for result in found.results]
+    for comparison in compare(found.results):
+        rows += [_summary_row("person", comparison.rules, person) for person in comparison.people]
+        rows.append(_summary_row("team", comparison.rules, comparison.team))
+    output = io.StringIO()
+    writer = csv.DictWriter(output, _CSV_COLUMNS, lineterminator="\n")
+    writer.writeheader()
+    for row in rows:
+        writer.writerow({name: escape_csv_cell(cell) if isinstance(cell, str) else cell for name, cell in row.items()})
+    return output.getvalue()
+
+
+def _drill_row(result: Result) -> CsvRow:
+    drill = result.drill
+    plan = drill.log.plan
+    score = drill.score
+    row: CsvRow = {
+        "row": "drill",
+        "name": result.person,
+        "rules": drill.log.rules,
+        "incident": plan.slug,
+        "family": family_of(drill),
+        "level": plan.level,
+        "seed": plan.seed,
+        "date": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(drill.at_s)),
+        "excluded": exclusion_reason(drill),
+        "drills": 1,
+        "hints": score.hints,
+        "ack_s": score.times.acknowledge_s,
+        "mitigate_s": score.times.recover_s,
+        "recovered": int(score.recovered),
+        "diagnosed": int(score.is_diagnosis_correct),
+    }
+    if not score.unscored_reason:
+        row["score"] = score.total
+        row["penalty_points"] = _penalty_points(drill)
+        row["deductions"] = ", ".join(f"{item.code} {item.points:g}" for item in score.deductions)
+        for part, maximum in score.max_points.items():
+            row[f"{PART_NAMES[part]}_percent"] = round(100 * score.parts[part] / maximum)
+    return row
+
+
+def _summary_row(kind: str, rules: int, summary: Summary) -> CsvRow:
+    return {
+        "row": kind,
+        "name": summary.name,
+        "rules": rules,
+        "drills": summary.drills,
+        "score": summary.mean_score,
+        **{f"{part}_percent": percent for part, percent in summary.part_percents.items()},
+        "ack_s": summary.ack_s,
+        "mitigate_s": summary.mitigate_s,
+        "recovered": summary.recovered,
+        "diagnosed": summary.diagnosed,
+        "weak_parts": _format_percents(summary.weak_parts),
+        "deductions": _format_deductions(summary),
+        "weak_families": _format_percents(summary.weak_families),
+    }
