@@ -30,7 +30,6 @@ class Model(NamedTuple):
 MODELS = {
     "read-uncommitted": Model("G0"),
     "read-committed": Model("G1c"),
-    "consistent-view": Model("G-single"),
     "snapshot-isolation": Model("G-nonadjacent"),
     "strong-session-snapshot-isolation": Model("G-nonadjacent", "process"),
     "strong-snapshot-isolation": Model("G-nonadjacent", "realtime"),

@@ -18,6 +18,6 @@ def check_echo(operations: Sequence[Operation]) -> Result:
         received = operation.result
         if isinstance(received, dict) and "echo" in received:
             received = received["echo"]
-        if identify(received) != identify(operation.value):
+        if identify(operation.value) not in (identify(received), identify(operation.result)):
             log.add("wrong-echo", operation, sent=operation.value, received=received)
     return build_result(log.anomalies())

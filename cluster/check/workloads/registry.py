@@ -6,9 +6,13 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from cluster.check.formats.entry import Malformed
+from cluster.check.workloads.counters import check_counter, check_grow_only_counter
 from cluster.check.workloads.echo import check_echo
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Reason, Result, Verdict, build_result
+from cluster.check.workloads.offsets import LOG_FUNCTIONS, check_logs
+from cluster.check.workloads.result import Reason, Result, Verdict
+from cluster.check.workloads.sets import check_set
+from cluster.check.workloads.txn.checker import check_list_append, check_rw_register
 from cluster.check.workloads.unique_ids import check_unique_ids
 
 Checker = Callable[[Sequence[Operation], Sequence[str]], Result]
@@ -28,6 +32,13 @@ def _without_models(check: Callable[[Sequence[Operation]], Result]) -> Checker:
 WORKLOADS = {
     "echo": Workload(("echo",), _without_models(check_echo)),
     "unique-ids": Workload(("generate",), _without_models(check_unique_ids)),
+    "broadcast": Workload(("broadcast", "read"), _without_models(check_set)),
+    "g-set": Workload(("add", "read"), _without_models(check_set)),
+    "g-counter": Workload(("add", "read"), _without_models(check_grow_only_counter)),
+    "pn-counter": Workload(("add", "read"), _without_models(check_counter)),
+    "kafka": Workload(LOG_FUNCTIONS, _without_models(check_logs)),
+    "txn-list-append": Workload(("txn",), check_list_append),
+    "txn-rw-register": Workload(("txn",), check_rw_register),
 }
 
 
@@ -47,5 +58,5 @@ def check_workload(name: str, operations: Sequence[Operation], consistency: Sequ
             )
     result = workload.check(operations, consistency)
     if result.verdict is not Verdict.INVALID and not any(operation.outcome == "ok" for operation in operations):
-        return build_result((), Reason.NO_SUCCESS)
+        return Result(Verdict.VACUOUS, reason=Reason.NO_SUCCESS, consistency=result.consistency)
     return result

@@ -5,14 +5,81 @@ from __future__ import annotations
 from typing import Any
 
 from cluster.check.workloads.history import Operation
-from cluster.check.workloads.result import Anomaly, Reason, Result
-from cluster.check.workloads.values import format_value
+from cluster.check.workloads.result import Anomaly, Basis, Dependency, Reason, Result
+from cluster.check.workloads.values import format_value, is_array
 
+_DEPENDENCIES_SHOWN_MAX = 12
+_OPERATIONS_SHOWN_MAX = 2 * _DEPENDENCIES_SHOWN_MAX
+_STEPS_SHOWN_MAX = 8
+_VALUE_CHARS_MAX = 160
+
+# Templates for `Anomaly.details`. `on_key` is empty for a workload without keys.
 _SUMMARIES = {
     "wrong-echo": "sent {sent}, received {received}",
     "duplicate-id": "ID {id} was generated twice",
+    "lost": "acknowledged or read, but missing from a final read: {elements}",
+    "never-added": "a read returned {element}, which no client had added",
+    "aborted-read": "{element}{on_key} was read although its write failed",
+    "duplicate": "{element}{on_key} appears more than once",
+    "wrong-total": "a final read returned {value}, but the acknowledged adds sum to {acknowledged}",
+    "inconsistent-offsets": "offset {offset} of key {key} has two messages: {messages}",
+    "never-sent": "a poll returned {element}{on_key}, which no client had sent",
+    "lost-write": "message {element} at offset {offset} of key {key} was never polled, but offset {polled} was",
+    "nonmonotonic-poll": "a client polled offset {previous} of key {key}, and its next poll returned offset {offset}",
+    "int-nonmonotonic-poll": "one poll returned offset {previous} of key {key} and then offset {offset}",
+    "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
+    "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
+    "uncommitted-offset": "key {key} lists committed offset {offset}, but no commit was above {highest}",
+    "internal": "a transaction read {value} from key {key}, but its own writes up to that read were {own_writes}",
+    "never-written": "a read of key {key} returned {element}, which no transaction wrote",
+    "incompatible-order": "two reads of key {key} have different elements at index {index}: {elements}",
+    "reordered-appends": "one transaction appended {missing} and then {element} to key {key}, "
+    "but a read has {element} without {missing} before it",
+    "G1a": "aborted read: {element}{on_key} was read although its transaction failed",
+    "G1b": "intermediate read: key {key} was read at {element}, but the same writer went on to write {final}",
+    "lost-update": "two transactions read {value} from key {key}, and both then wrote that key",
+    "non-repeatable-read": "one transaction read two values of key {key} without writing it: {values}",
 }
-_REASONS = {Reason.NO_SUCCESS: "no operation succeeded", Reason.TOO_MANY_IDS: "too many IDs to compare"}
+_CYCLE_SUMMARIES = {
+    "G0": "write cycle",
+    "G1c": "circular information flow",
+    "G-single": "cycle with one anti-dependency",
+    "G-nonadjacent": "cycle with nonadjacent anti-dependencies",
+    "G2": "cycle with adjacent anti-dependencies",
+}
+_REASONS = {
+    Reason.NO_SUCCESS: "no operation succeeded",
+    Reason.NO_WRITE: "no write succeeded",
+    Reason.NO_READ: "no read returned any data",
+    Reason.NO_FINAL_READ: "no successful final read followed the last write",
+    Reason.FINAL_READ_FAILED: "a node has no successful final read, so it may not have converged",
+    Reason.INDEFINITE_POLL: "an acknowledged message was never polled, but a poll with an unknown result "
+    "may have consumed it; end the history by polling every key from the beginning",
+    Reason.TOO_MANY_IDS: "the history has too many IDs to compare",
+    Reason.TOO_MANY_SUMS: "the indefinite adds have too many possible sums; use smaller deltas",
+    Reason.REPEATED_WRITES: "a value was written to the same key twice, so that key was not checked; use unique values",
+    Reason.UNORDERED_WRITES: "no anomaly was found, but neither was a valid order of the writes; "
+    "read each key before writing it, so that the history shows the order",
+}
+# Templates for a `Dependency`, by kind and basis.
+_DEPENDENCIES: dict[tuple[str, Basis | None], str] = {
+    ("realtime", None): "{before} completed before {after} began",
+    ("process", None): "the same process ran {before} before {after}",
+    ("wr", None): "{after} read {earlier} in key {key}, which {before} wrote",
+    ("ww", Basis.LIST_ORDER): "{before} appended {earlier} to key {key} before {after} appended {later}, "
+    "as {evidence} read them in that order",
+    ("ww", Basis.NOT_IN_LIST): "{before} appended {earlier} to key {key} before {after} appended {later}, "
+    "as {evidence} read {earlier} without {later}",
+    ("ww", Basis.READ_THEN_WRITE): "{after} read {before}'s value {earlier} of key {key} and overwrote it with {later}",
+    ("rw", Basis.NOT_IN_LIST): "{before} read key {key} without {later}, which {after} appended",
+    ("rw", Basis.INITIAL): "{before} read key {key} as unwritten, and {after} wrote {later} to it",
+    (
+        "rw",
+        Basis.READ_THEN_WRITE,
+    ): "{before} read {earlier} in key {key}, which {after} read and overwrote with {later}",
+    ("rw", Basis.REALTIME): "{before} read {earlier} in key {key}, which {after} overwrote with {later}, "
+    "as {after} began after {evidence} had completed with {earlier}",
+}
 
 
 def summarize_result(result: Result) -> str:
@@ -23,30 +90,124 @@ def summarize_result(result: Result) -> str:
 
 
 def summarize_anomaly(anomaly: Anomaly) -> str:
-    details = {name: format_value(value) for name, value in anomaly.details.items()}
-    return f"{anomaly.name}: {_SUMMARIES[anomaly.name].format_map(details)}"
+    name = anomaly.name if anomaly.count == 1 else f"{anomaly.name} ({anomaly.count:,} instances)"
+    if anomaly.cycle:
+        kind = anomaly.name.removesuffix("-realtime").removesuffix("-process")
+        return f"{name}: {_CYCLE_SUMMARIES[kind]} among {len(anomaly.cycle):,} transactions"
+    details = {field: format_value(value) for field, value in anomaly.details.items()}
+    on_key = f" in key {details['key']}" if "key" in details else ""
+    summary = _SUMMARIES[anomaly.name].format(**details, on_key=on_key)
+    if anomaly.details.get("indefinite"):
+        summary += f", and no subset of the indefinite adds {details['indefinite']} makes up the difference"
+    return f"{name}: {summary}"
 
 
 def explain_anomaly(anomaly: Anomaly) -> list[str]:
-    """Return the summary of an anomaly, followed by the lines of its witness."""
-    return [
-        summarize_anomaly(anomaly),
-        *(f"  line {operation.line}: {operation.f}" for operation in anomaly.operations),
-    ]
+    """Return the summary of an anomaly, followed by the indented lines of its witness."""
+    if anomaly.cycle:
+        return [summarize_anomaly(anomaly), *_explain_cycle(anomaly)]
+    shown = anomaly.operations[:_OPERATIONS_SHOWN_MAX]
+    return [summarize_anomaly(anomaly), *(f"  {_describe_operation(operation, anomaly)}" for operation in shown)]
+
+
+def _explain_cycle(anomaly: Anomaly) -> list[str]:
+    shown = anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX]
+    operations = [operation for dependency in shown for operation in (dependency.before, dependency.after)]
+    operations += [dependency.evidence for dependency in shown if dependency.evidence is not None]
+    names = {operation: f"T{number}" for number, operation in enumerate(dict.fromkeys(operations), 1)}
+    lines = [f"  {name}  {_describe_operation(operation, anomaly)}" for operation, name in names.items()]
+    lines += [f"  {_describe_dependency(dependency, names)}" for dependency in shown]
+    if len(shown) < len(anomaly.cycle):
+        lines.append(f"  {len(anomaly.cycle) - len(shown):,} more dependencies lead back to T1 (--json lists them all)")
+    return lines
+
+
+def _describe_dependency(dependency: Dependency, names: dict[Operation, str]) -> str:
+    before = names[dependency.before]
+    after = names[dependency.after]
+    reason = _DEPENDENCIES[dependency.kind, dependency.basis].format(
+        before=before,
+        after=after,
+        evidence=dependency.evidence and names[dependency.evidence],
+        key=format_value(dependency.key),
+        earlier=format_value(dependency.earlier),
+        later=format_value(dependency.later),
+    )
+    return f"{before} -> {after} ({dependency.kind}): {reason}"
+
+
+def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
+    lines = (
+        f"lines {operation.line}-{operation.completion_line}" if operation.completion_line else f"line {operation.line}"
+    )
+    at = f" at {operation.node}" if operation.node else ""
+    value = operation.value if operation.result is None else operation.result
+    if operation.f == "txn":
+        keys = [anomaly.details.get("key"), *(dependency.key for dependency in anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX])]
+        action = _describe_steps(value, keys)
+    else:
+        final = "final " if operation.is_final else ""
+        action = f"{final}{operation.f} {format_value(value, _VALUE_CHARS_MAX)}"
+    return f"{lines}, process {operation.process}{at}, {operation.outcome}: {action}"
+
+
+def _describe_steps(steps: Any, relevant_keys: list[Any]) -> str:
+    """Describe a transaction's steps. Of a long transaction, show only those on the relevant keys."""
+    assert is_array(steps)
+    shown = steps if len(steps) <= _STEPS_SHOWN_MAX else [step for step in steps if step[1] in relevant_keys]
+    parts = [f"{name} {format_value(key)} {format_value(value)}" for name, key, value in shown[: 2 * _STEPS_SHOWN_MAX]]
+    if len(parts) < len(steps):
+        parts.append(f"{len(steps) - len(parts):,} more steps")
+    return "; ".join(parts)
 
 
 def result_document(result: Result) -> dict[str, Any]:
-    """Convert a result to JSON values."""
+    """Convert a result to JSON values. A dependency refers to an operation by its index in `operations`."""
     return {
         "verdict": result.verdict.value,
         "reason": result.reason and result.reason.value,
+        "consistency": list(result.consistency),
+        "anomalies": [_anomaly_document(anomaly) for anomaly in result.anomalies],
+        "permitted": list(result.permitted),
         "metrics": result.metrics,
-        "anomalies": [
-            {"name": anomaly.name, "operations": [_operation_document(one) for one in anomaly.operations]}
-            for anomaly in result.anomalies
+    }
+
+
+def _anomaly_document(anomaly: Anomaly) -> dict[str, Any]:
+    indexes = {operation: index for index, operation in enumerate(anomaly.operations)}
+    return {
+        "name": anomaly.name,
+        "count": anomaly.count,
+        "summary": summarize_anomaly(anomaly),
+        "details": anomaly.details,
+        "operations": [_operation_document(operation) for operation in anomaly.operations],
+        "cycle": [
+            {
+                "kind": dependency.kind,
+                "from": indexes[dependency.before],
+                "to": indexes[dependency.after],
+                "key": dependency.key,
+                "earlier": dependency.earlier,
+                "later": dependency.later,
+                "basis": dependency.basis and dependency.basis.value,
+                "evidence": None if dependency.evidence is None else indexes[dependency.evidence],
+            }
+            for dependency in anomaly.cycle
         ],
     }
 
 
 def _operation_document(operation: Operation) -> dict[str, Any]:
-    return {"line": operation.line, "f": operation.f}
+    return {
+        "process": operation.process,
+        "node": operation.node,
+        "f": operation.f,
+        "type": operation.outcome,
+        "value": operation.value,
+        "result": operation.result,
+        "final": operation.is_final,
+        "line": operation.line,
+        "completion_line": operation.completion_line or None,
+        "invoked_ns": operation.invoked_ns,
+        "completed_ns": operation.completed_ns,
+    }

@@ -22,12 +22,25 @@ class Reason(StrEnum):
     """The reason for an `unknown` or `vacuous` verdict."""
 
     NO_SUCCESS = "no-success"
+    NO_WRITE = "no-write"
     NO_READ = "no-read"
     NO_FINAL_READ = "no-final-read"
+    FINAL_READ_FAILED = "final-read-failed"
+    INDEFINITE_POLL = "indefinite-poll"
     TOO_MANY_IDS = "too-many-ids"
     TOO_MANY_SUMS = "too-many-sums"
     REPEATED_WRITES = "repeated-writes"
     UNORDERED_WRITES = "unordered-writes"
+
+
+class Basis(StrEnum):
+    """The reason why one value of a key is known to precede another."""
+
+    LIST_ORDER = "list-order"  # the evidence read a list that has both elements
+    NOT_IN_LIST = "not-in-list"  # the evidence read a list that has only the earlier element
+    INITIAL = "initial"  # the earlier value is the initial state
+    READ_THEN_WRITE = "read-then-write"  # the writer of the later value first read the earlier one
+    REALTIME = "realtime"  # the evidence wrote or read the earlier value, and completed before the later write began
 
 
 class Dependency(msgspec.Struct, frozen=True):
@@ -37,7 +50,8 @@ class Dependency(msgspec.Struct, frozen=True):
         kind: `ww`, `wr`, `rw`, `realtime` or `process`.
         earlier: The value of `key` that `before` wrote or read. For a list, this is its last element.
         later: The value of `key` that `after` wrote or read.
-        evidence: A transaction whose read shows the order of the two values, if neither `before` nor `after` does.
+        basis: How the order of the two values is known, for `ww` and `rw`.
+        evidence: The transaction that `basis` refers to.
     """
 
     kind: str
@@ -46,6 +60,7 @@ class Dependency(msgspec.Struct, frozen=True):
     key: Any = None
     earlier: Any = None
     later: Any = None
+    basis: Basis | None = None
     evidence: Operation | None = None
 
 
@@ -86,7 +101,7 @@ class Result(msgspec.Struct, frozen=True):
     permitted: tuple[str, ...] = ()
 
 
-_VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_READ, Reason.NO_FINAL_READ)
+_VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.NO_FINAL_READ)
 
 
 def build_result(

@@ -8,6 +8,8 @@ from typing import Any, TypeGuard
 
 import msgspec
 
+from cluster.check.formats.entry import Malformed
+
 _SHOWN_CHARS_MAX = 60
 
 
@@ -50,6 +52,11 @@ def _normalize_numbers(value: Any) -> Any:
 
 def is_array(value: Any) -> TypeGuard[Sequence[Any]]:
     return type(value) is tuple or type(value) is list
+
+
+def malformed_value(line: int, subject: str, value: Any, expected: str) -> Malformed:
+    """Build the error for a value that has the wrong shape."""
+    return Malformed(line, f"invalid {subject} {format_value(value)}: expected {expected}")
 
 
 def format_value(value: Any, chars_max: int = _SHOWN_CHARS_MAX) -> str:

@@ -1,0 +1,42 @@
+"""Selects the reads that must show the converged state of an eventually consistent set or counter.
+
+Any other read may be arbitrarily stale, so it cannot prove that a write was lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from cluster.check.workloads.history import Operation
+from cluster.check.workloads.result import Reason
+
+
+class FinalReads(NamedTuple):
+    """Successful final reads in invocation order, and the reason if they cannot show that the history is valid."""
+
+    reads: list[Operation]
+    doubt: Reason | None
+
+
+def select_final_reads(reads: Sequence[Operation], writes: Sequence[Operation]) -> FinalReads:
+    """Return each node's last successful read that is marked final and began after every write began.
+
+    Reads without a node are grouped by process. If no read is marked, as in Jepsen's text formats, the last successful
+    read is final, provided that it also began after every acknowledgement.
+    """
+    marked = [read for read in reads if read.is_final]
+    writes_end = max((write.invoked_at for write in writes), default=0)
+    if marked:
+        last_by_source = {read.node or read.process: read for read in marked if read.outcome == "ok"}
+        candidates = sorted(last_by_source.values(), key=lambda read: read.invoked_at)
+    else:
+        candidates = [read for read in reads if read.outcome == "ok"][-1:]
+        writes_end = max([writes_end, *(write.completed_at for write in writes if write.outcome == "ok")])
+    final = [read for read in candidates if read.invoked_at > writes_end]
+    if not final:
+        return FinalReads(final, Reason.NO_FINAL_READ)
+    if all(write.outcome == "fail" for write in writes):
+        return FinalReads(final, Reason.NO_WRITE)
+    unread_nodes = {read.node for read in marked if read.node} - {read.node for read in final}
+    return FinalReads(final, Reason.FINAL_READ_FAILED if unread_nodes else None)

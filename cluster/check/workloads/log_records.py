@@ -1,0 +1,76 @@
+"""Parses the values of the kafka workload's operations. Keys become strings, as they are in a JSON object."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Hashable, Iterator
+from typing import Any, NamedTuple
+
+from cluster.check.workloads.history import Operation
+from cluster.check.workloads.values import identify, is_array, malformed_value
+
+
+class LogRecord(NamedTuple):
+    """A message at an offset, as reported by a successful send or poll."""
+
+    key: str
+    offset: int
+    message: Hashable
+    operation: Operation
+
+
+def parse_send_requests(send: Operation) -> list[tuple[str, Hashable]]:
+    """Return the key and message of each step of a send."""
+    if not _has_steps(send.value, "send", 3):
+        raise malformed_value(send.line, "send", send.value, '[["send", key, message]]')
+    return [(_key_name(key), identify(message)) for _, key, message in send.value]
+
+
+def parse_send_results(send: Operation) -> list[LogRecord]:
+    """Return the records that a successful send wrote."""
+    if _has_steps(send.result, "send", 3) and all(_is_pair(pair) for _, _, pair in send.result):
+        records = [LogRecord(_key_name(key), pair[0], identify(pair[1]), send) for _, key, pair in send.result]
+        if [(record.key, record.message) for record in records] == parse_send_requests(send):
+            return records
+    expected = '[["send", key, [offset, message]]], with the key and message of the request'
+    raise malformed_value(send.completion_line, "send result", send.result, expected)
+
+
+def parse_poll_results(poll: Operation) -> Iterator[LogRecord]:
+    """Yield the records that a successful poll returned, in order."""
+    if not _has_steps(poll.result, "poll", 2) or not all(_is_batch(batch) for _, batch in poll.result):
+        expected = '[["poll", {key: [[offset, message], ...]}]]'
+        raise malformed_value(poll.completion_line, "poll result", poll.result, expected)
+    for _, batch in poll.result:
+        for key, pairs in (batch or {}).items():
+            for offset, message in pairs or ():
+                yield LogRecord(_key_name(key), offset, identify(message), poll)
+
+
+def parse_offsets(value: Any, line: int) -> dict[str, int]:
+    """Parse the offsets of `commit_offsets` or `list_committed_offsets`, omitting keys whose offset is null."""
+    if value is None:
+        return {}
+    if not isinstance(value, dict) or not all(offset is None or type(offset) is int for offset in value.values()):
+        raise malformed_value(line, "offsets", value, "{key: offset}")
+    return {_key_name(key): offset for key, offset in value.items() if offset is not None}
+
+
+def _key_name(key: Any) -> str:
+    return key if isinstance(key, str) else json.dumps(key)
+
+
+def _has_steps(value: Any, name: str, length: int) -> bool:
+    return is_array(value) and all(is_array(step) and len(step) == length and step[0] == name for step in value)
+
+
+def _is_pair(pair: Any) -> bool:
+    return is_array(pair) and len(pair) == 2 and type(pair[0]) is int
+
+
+def _is_batch(batch: Any) -> bool:
+    if batch is None:
+        return True
+    return isinstance(batch, dict) and all(
+        pairs is None or (is_array(pairs) and all(map(_is_pair, pairs))) for pairs in batch.values()
+    )

@@ -1,0 +1,8 @@
+"""Checks transactional isolation by finding cycles in a dependency graph, after Elle (Kingsbury & Alvaro, VLDB 2020).
+
+`transactions` parses the history. `list_append` and `rw_register` infer dependencies and add them to a `graph`, in
+which `cycles` finds anomalies. If the order of some writes is unknown, `schedule` searches for an execution that proves
+the history valid. `checker` combines these steps.
+
+Transaction B depends on A if B overwrote A's write (`ww`), read A's write (`wr`), or overwrote what A read (`rw`).
+"""

@@ -1,0 +1,133 @@
+"""Checks list-append and rw-register histories against consistency models.
+
+Besides cycles, the anomalies are:
+- Under every model: `internal`, `never-written` and, for lists, `duplicate`, `incompatible-order` and
+  `reordered-appends`.
+- From read committed: `G1a` (aborted read) and `G1b` (intermediate read).
+- From snapshot isolation: `lost-update` and, for registers, `non-repeatable-read`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+
+import msgspec
+
+from cluster.check.workloads.consistency import CYCLES, MODELS, Model, resolve_models
+from cluster.check.workloads.history import Operation
+from cluster.check.workloads.result import Anomaly, AnomalyLog, Reason, Result, build_result
+from cluster.check.workloads.txn.cycles import find_cycles
+from cluster.check.workloads.txn.graph import Graph
+from cluster.check.workloads.txn.list_append import analyze_list, observed_elements
+from cluster.check.workloads.txn.rw_register import add_realtime_overwrites, analyze_register, observed_values
+from cluster.check.workloads.txn.schedule import find_schedule
+from cluster.check.workloads.txn.transactions import parse_transactions
+from cluster.check.workloads.txn.versions import UnorderedWrites
+
+# An anomaly is prohibited by the models that prohibit this cycle. Those not listed are always prohibited.
+_SEVERITY = {
+    "G1a": "G1c",
+    "G1b": "G1c",
+    "lost-update": "G-single",
+    "non-repeatable-read": "G-single",
+    **{f"{cycle}{suffix}": cycle for cycle in CYCLES for suffix in ("", "-process", "-realtime")},
+}
+
+
+def check_list_append(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
+    return _Checker(operations, resolve_models(consistency), has_lists=True).check()
+
+
+def check_rw_register(operations: Sequence[Operation], consistency: Sequence[str] = ()) -> Result:
+    return _Checker(operations, resolve_models(consistency), has_lists=False).check()
+
+
+def _severity(anomaly: Anomaly) -> str:
+    return _SEVERITY.get(anomaly.name, CYCLES[0])
+
+
+class _Checker:
+    def __init__(self, operations: Sequence[Operation], model_names: tuple[str, ...], *, has_lists: bool) -> None:
+        self._model_names = model_names
+        self._models = [MODELS[name] for name in model_names]
+        self._has_lists = has_lists
+        self._transactions, self._keys = parse_transactions(operations, "append" if has_lists else "w")
+        self._graph = Graph(self._transactions)
+        self._orders_added = {""}
+        self._unordered: dict[Hashable, UnorderedWrites] = {}
+
+    def check(self) -> Result:
+        found = self._analyze_keys() + find_cycles(self._graph, "")
+        prohibited = _select_prohibited(found, self._models)
+        for order in ("process", "realtime"):
+            models = [model for model in self._models if model.order == order]
+            # A cycle without these edges is stronger evidence, and would be found again.
+            if models and not any(anomaly.cycle for anomaly in prohibited):
+                self._add_order(order)
+                prohibited += _select_prohibited(find_cycles(self._graph, order), models)
+        prohibited.sort(key=lambda anomaly: CYCLES.index(_severity(anomaly)))
+        metrics: dict[str, int | float] = {
+            "committed": sum(transaction.is_committed for transaction in self._transactions),
+            "keys": len(self._keys),
+        }
+        result = build_result(prohibited, None if prohibited else self._find_doubt(), metrics)
+        permitted = {anomaly.name for anomaly in found} - {anomaly.name for anomaly in prohibited}
+        return msgspec.structs.replace(result, consistency=self._model_names, permitted=tuple(sorted(permitted)))
+
+    def _analyze_keys(self) -> list[Anomaly]:
+        """Add the data dependencies to the graph, and return the anomalies that are not cycles."""
+        keys = [history for history in self._keys if not history.has_repeated_write]
+        # Under read uncommitted, reading a write does not prove that its transaction committed.
+        if any(model.prohibits("G1c") for model in self._models):
+            observed = observed_elements if self._has_lists else observed_values
+            for history in keys:
+                for value in observed(history):
+                    writer = history.writers.get(value)
+                    if writer is not None and writer.operation.outcome == "info":
+                        writer.is_committed = True
+        log = AnomalyLog()
+        analyze = analyze_list if self._has_lists else analyze_register
+        for history in keys:
+            writes = analyze(history, self._graph, log)
+            if len(writes.writers) > 1:
+                self._unordered[history.key] = writes
+        return log.anomalies()
+
+    def _add_order(self, order: str) -> None:
+        if order in self._orders_added:
+            return
+        self._orders_added.add(order)
+        if order == "process":
+            self._graph.add_process_order()
+            return
+        self._graph.add_realtime_order()
+        for key, writes in self._unordered.items():
+            add_realtime_overwrites(key, writes, self._graph)
+
+    def _find_doubt(self) -> Reason | None:
+        """Return the reason why a history without anomalies is not known to be valid, if there is one."""
+        if any(history.has_repeated_write for history in self._keys):
+            return Reason.REPEATED_WRITES
+        if not any(history.reads for history in self._keys):
+            return Reason.NO_READ
+        if not any(transaction.is_committed and transaction.writes for transaction in self._transactions):
+            return Reason.NO_WRITE
+        return None if all(map(self._can_order_writes, self._models)) else Reason.UNORDERED_WRITES
+
+    def _can_order_writes(self, model: Model) -> bool:
+        """Return whether the writes are known to have an order that closes no prohibited cycle."""
+        is_snapshot = not model.prohibits("G2")
+        # In these cases any topological order of the graph will do, because no read depends on the choice.
+        if not self._unordered or not model.prohibits("G-single") or (self._has_lists and not is_snapshot):
+            return True
+        # A schedule for a stricter model is also one for this model, and real time narrows the search the most.
+        self._add_order("realtime")
+        attempts = dict.fromkeys([("realtime", False), ("realtime", is_snapshot), (model.order, is_snapshot)])
+        return any(
+            find_schedule(self._graph, self._unordered.values(), order, is_snapshot=has_snapshots)
+            for order, has_snapshots in attempts
+        )
+
+
+def _select_prohibited(anomalies: list[Anomaly], models: Sequence[Model]) -> list[Anomaly]:
+    return [anomaly for anomaly in anomalies if any(model.prohibits(_severity(anomaly)) for model in models)]

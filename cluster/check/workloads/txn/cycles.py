@@ -1,0 +1,245 @@
+"""Finds dependency cycles, classifies them as Adya's anomalies, and minimizes their witnesses.
+
+Each strongly connected component is named after its most severe cycle. A class of cycles is a *pattern*: an automaton
+with at most two states that reads edge kinds. The search runs on the product of the graph and the automaton, whose
+*vertices* are numbered `2 * node + state`.
+
+Invariants:
+- Whether a component has a cycle that a model prohibits is decided exactly, in linear time.
+- Only the search for the shortest witness, and for a G-single cycle among G-nonadjacent ones, has a work limit.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from cluster.check.workloads.result import Anomaly, Dependency
+from cluster.check.workloads.txn.components import Successors, find_cyclic_components
+from cluster.check.workloads.txn.graph import (
+    ANTI_DEPENDENCIES,
+    KIND_NAMES,
+    KINDS_BY_ORDER,
+    PROCESS,
+    REALTIME,
+    WR,
+    WW,
+    Edge,
+    Graph,
+)
+from cluster.check.workloads.values import value_of
+
+# The work limit, in visited vertices: a multiple of each component's size, plus a reserve that all components share.
+_VISITS_PER_VERTEX = 2
+_VISITS_RESERVE = 300_000
+
+Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
+_WRITES = dict.fromkeys((WW, PROCESS, REALTIME), 0)
+_FLOWS = {**_WRITES, WR: 0}
+_G0: Pattern = (_WRITES,)
+_G1C: Pattern = (_FLOWS,)
+# State 1: the path has an rw edge.
+_SINGLE: Pattern = (_FLOWS | dict.fromkeys(ANTI_DEPENDENCIES, 1), dict.fromkeys(_FLOWS, 1))
+# State 1: the last edge was rw.
+_NONADJACENT: Pattern = (_FLOWS | dict.fromkeys(ANTI_DEPENDENCIES, 1), _FLOWS)
+_ANY: Pattern = (_FLOWS | dict.fromkeys(ANTI_DEPENDENCIES, 0),)
+
+Step = tuple[int, Edge, int]  # a dependency: its source, its first edge and its target
+
+
+def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
+    """Return one anomaly per name, using the edges that apply under `order`. `count` is the number of components."""
+    search = _CycleSearch(graph, KINDS_BY_ORDER[order])
+    cycles: dict[str, list[list[Step]]] = {}
+    for nodes in search.find_components():
+        cycle = search.find_most_severe(nodes)
+        cycles.setdefault(_classify(cycle), []).append(cycle)
+    return [_build_anomaly(graph, name, min(found, key=len), len(found)) for name, found in cycles.items()]
+
+
+class _CycleSearch:
+    def __init__(self, graph: Graph, kinds: Sequence[int]) -> None:
+        self._edges = graph.edges
+        self._first_junction = len(graph.transactions)
+        self._kinds = kinds
+        self._visits_left = _VISITS_RESERVE
+
+    def find_components(self) -> Iterator[list[int]]:
+        kinds = self._kinds
+        successors = {
+            node: [target for target, kind, _ in edges if kind in kinds] for node, edges in enumerate(self._edges)
+        }
+        return find_cyclic_components(successors)
+
+    def find_most_severe(self, nodes: list[int]) -> list[Step]:
+        """Return a short cycle of the most severe class in a strongly connected component."""
+        self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
+        # Each pattern includes the more severe ones, so each search can be confined to the cycles of the previous one.
+        pattern = _ANY
+        product = self._build_product(nodes, _ANY)
+        for stricter in (_NONADJACENT, _G1C, _G0):
+            cyclic = _keep_cycles(self._build_product(_nodes_of(product), stricter))
+            if not cyclic:
+                break
+            pattern = stricter
+            product = cyclic
+        cycle = self._find_shortest(product, pattern)
+        if pattern is _NONADJACENT and _count_anti_dependencies(cycle) > 1:
+            self._visits_left = max(self._visits_left, 0) + _VISITS_PER_VERTEX * len(nodes)
+            return self._find_shortest(self._build_product(_nodes_of(product), _SINGLE), _SINGLE) or cycle
+        return cycle
+
+    def _build_product(self, nodes: list[int], pattern: Pattern) -> Successors:
+        members = set(nodes)
+        product: Successors = {}
+        for state, transitions in enumerate(pattern):
+            allowed = {kind: after for kind, after in transitions.items() if kind in self._kinds}
+            unchanged = dict.fromkeys(self._kinds, state)  # the edge into a junction has already changed the state
+            for node in nodes:
+                moves = allowed if node < self._first_junction else unchanged
+                product[2 * node + state] = [
+                    2 * target + moves[kind]
+                    for target, kind, _ in self._edges[node]
+                    if kind in moves and target in members
+                ]
+        return product
+
+    def _find_shortest(self, product: Successors, pattern: Pattern) -> list[Step]:
+        """Search from one transaction after another, until the work limit. Only `_SINGLE` can have no result."""
+        starts = deque(vertex for vertex in product if vertex % 2 == 0 and vertex // 2 < self._first_junction)
+        tried: set[int] = set()
+        best: list[Step] = []
+        while starts and len(best) != 2 and (self._visits_left > 0 or not tried):
+            start = starts.popleft()
+            if start in tried or start not in product:
+                continue
+            tried.add(start)
+            goal = start + 1 if pattern is _SINGLE else start
+            path = self._find_path(product, start, goal, len(best) - 1 if best else len(product))
+            if path:
+                best = _remove_detour(self._to_steps(path, pattern))
+                # A shorter cycle is most likely to share a transaction with this one.
+                starts.extendleft(2 * source for source, _, _ in best)
+        return best
+
+    def _find_path(self, product: Successors, start: int, goal: int, length_max: int) -> list[int]:
+        """Return the vertices of a path with the fewest dependencies, at most `length_max`, or an empty list."""
+        first_junction_vertex = 2 * self._first_junction
+        parents = {start: start}
+        frontier = [start]
+        for _ in range(length_max):
+            following: list[int] = []
+            for vertex in frontier:  # grows while it is read, because a junction adds nothing to the length
+                self._visits_left -= 1
+                for target in product[vertex]:
+                    if target == goal:
+                        return [*_trace_back(parents, vertex), goal]
+                    if target not in parents:
+                        parents[target] = vertex
+                        (following if target < first_junction_vertex else frontier).append(target)
+            if not following:
+                break
+            frontier = following
+        return []
+
+    def _to_steps(self, path: list[int], pattern: Pattern) -> list[Step]:
+        """Convert a path of vertices to dependencies between transactions."""
+        departures = []
+        for vertex, following in pairwise(path):
+            node, state = divmod(vertex, 2)
+            if node < self._first_junction:
+                matching = (
+                    (target, kind, label)
+                    for target, kind, label in self._edges[node]
+                    if target == following // 2 and kind in self._kinds and pattern[state].get(kind) == following % 2
+                )
+                departures.append((node, min(matching, key=lambda edge: edge[1])))
+        targets = [node for node, _ in departures[1:] + departures[:1]]
+        return [(node, edge, target) for (node, edge), target in zip(departures, targets, strict=True)]
+
+
+def _nodes_of(product: Successors) -> list[int]:
+    return sorted({vertex // 2 for vertex in product})
+
+
+def _keep_cycles(product: Successors) -> Successors:
+    """Return the subgraph of the edges that are part of a cycle."""
+    cyclic: Successors = {}
+    for component in find_cyclic_components(product):
+        members = set(component)
+        for vertex in component:
+            cyclic[vertex] = [target for target in product[vertex] if target in members]
+    return cyclic
+
+
+def _trace_back(parents: dict[int, int], end: int) -> list[int]:
+    path = [end]
+    while parents[path[-1]] != path[-1]:
+        path.append(parents[path[-1]])
+    return path[::-1]
+
+
+def _remove_detour(steps: list[Step]) -> list[Step]:
+    """Return a simple cycle from a closed walk, which may reach a transaction once in each state.
+
+    A shortest walk does so first by an rw edge and then by another kind. The loop in between thus matches the pattern.
+    """
+    arrivals: dict[int, int] = {}
+    for index, (_, _, target) in enumerate(steps):
+        if target in arrivals:
+            return steps[arrivals[target] + 1 : index + 1]
+        arrivals[target] = index
+    return steps
+
+
+def _count_anti_dependencies(cycle: list[Step]) -> int:
+    return sum(edge[1] in ANTI_DEPENDENCIES for _, edge, _ in cycle)
+
+
+def _classify(cycle: list[Step]) -> str:
+    kinds = [edge[1] for _, edge, _ in cycle]
+    anti_dependencies = _count_anti_dependencies(cycle)
+    if not anti_dependencies:
+        name = "G1c" if WR in kinds else "G0"
+    elif anti_dependencies == 1:
+        name = "G-single"
+    elif any(one in ANTI_DEPENDENCIES and other in ANTI_DEPENDENCIES for one, other in pairwise([*kinds, kinds[0]])):
+        name = "G2"
+    else:
+        name = "G-nonadjacent"
+    if PROCESS in kinds:
+        return f"{name}-process"
+    return name if all(kind in KINDS_BY_ORDER[""] for kind in kinds) else f"{name}-realtime"
+
+
+def _build_anomaly(graph: Graph, name: str, cycle: list[Step], count: int) -> Anomaly:
+    first = min(range(len(cycle)), key=lambda index: cycle[index][0])
+    dependencies: list[Dependency] = []
+    for step in cycle[first:] + cycle[:first]:
+        dependency = _build_dependency(graph, step)
+        if dependencies and dependencies[-1].kind == dependency.kind == KIND_NAMES[PROCESS]:  # it is transitive
+            dependency = Dependency(dependency.kind, dependencies.pop().before, dependency.after)
+        dependencies.append(dependency)
+    operations = [dependency.before for dependency in dependencies]
+    operations += [dependency.evidence for dependency in dependencies if dependency.evidence is not None]
+    return Anomaly(name, tuple(dict.fromkeys(operations)), cycle=tuple(dependencies), count=count)
+
+
+def _build_dependency(graph: Graph, step: Step) -> Dependency:
+    source, (_, kind, label), target = step
+    before = graph.transactions[source]
+    after = graph.transactions[target]
+    if label is None:
+        return Dependency(KIND_NAMES[kind], before.operation, after.operation)
+    later = after.writes[label.key][-1] if label.later is None else label.later
+    return Dependency(
+        KIND_NAMES[kind],
+        before.operation,
+        after.operation,
+        value_of(label.key),
+        value_of(label.earlier),
+        value_of(later),
+        label.basis,
+        None if label.evidence is None else label.evidence.operation,
+    )

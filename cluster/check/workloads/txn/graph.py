@@ -1,0 +1,112 @@
+"""The dependency graph of a history.
+
+Some relations are quadratic: a transaction precedes all that begin after it completes, and every reader of a version
+precedes all later writers. They are routed through *junctions*, which are nodes that are not transactions. A path from
+one transaction through junctions to another is one dependency, and all its edges have the same kind.
+
+Invariant: no dependency leads from a transaction to itself.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Hashable, Sequence
+from typing import Final, NamedTuple
+
+from cluster.check.workloads.result import Basis
+from cluster.check.workloads.txn.transactions import Transaction
+
+# Edge kinds. `RW_REALTIME` is an rw dependency that holds only if versions are installed in real-time order.
+WW: Final = 0
+WR: Final = 1
+RW: Final = 2
+PROCESS: Final = 3
+REALTIME: Final = 4
+RW_REALTIME: Final = 5
+KIND_NAMES: Final = ("ww", "wr", "rw", "process", "realtime", "rw")
+ANTI_DEPENDENCIES: Final = (RW, RW_REALTIME)
+# The edge kinds that apply under each `Model.order`.
+KINDS_BY_ORDER: Final = {
+    "": (WW, WR, RW),
+    "process": (WW, WR, RW, PROCESS),
+    "realtime": (WW, WR, RW, REALTIME, RW_REALTIME),
+}
+
+
+class Label(NamedTuple):
+    """The facts behind a data dependency; see `Dependency`. If `later` is None, it is the target's last write."""
+
+    key: Hashable
+    earlier: Hashable
+    later: Hashable = None
+    basis: Basis | None = None
+    evidence: Transaction | None = None
+
+
+Edge = tuple[int, int, Label | None]  # target, kind, label
+
+
+class Graph:
+    """A multigraph whose first nodes are the transactions."""
+
+    def __init__(self, transactions: Sequence[Transaction]) -> None:
+        self.transactions = transactions
+        self.edges: list[list[Edge]] = [[] for _ in transactions]
+
+    def add(self, source: int, target: int, kind: int, label: Label | None = None) -> None:
+        if source != target:
+            self.edges[source].append((target, kind, label))
+
+    def add_junction(self, targets: Sequence[int], kind: int) -> int:
+        self.edges.append([(target, kind, None) for target in targets])
+        return len(self.edges) - 1
+
+    def add_suffix_junctions(self, targets: Sequence[Transaction], kind: int) -> list[int]:
+        """Return junctions such that number `i` leads to all of `targets[i:]`."""
+        junctions: list[int] = []
+        for target in reversed(targets):
+            junctions.append(self.add_junction([target.node, *junctions[-1:]], kind))
+        return junctions[::-1]
+
+    def add_anti_dependencies(
+        self, readers: Sequence[Transaction], writers: Sequence[Transaction], label: Label
+    ) -> None:
+        """Add rw dependencies from the readers of one version to the writers of later versions.
+
+        If several readers are also writers, only the first gets all its edges. That is a lost update, which every model
+        with rw dependencies prohibits anyway.
+        """
+        if not readers or not writers:
+            return
+        nodes = dict.fromkeys(writer.node for writer in writers)
+        junction = self.add_junction(list(nodes), RW) if len(nodes) > 1 else writers[0].node
+        first_updater = None
+        for reader in dict.fromkeys(readers):
+            if reader.node not in nodes:
+                self.add(reader.node, junction, RW, label)
+            elif first_updater is None:
+                first_updater = reader
+                for node in nodes:
+                    self.add(reader.node, node, RW, label)
+            else:
+                self.add(reader.node, first_updater.node, RW, label)
+
+    def add_process_order(self) -> None:
+        """Order each acknowledged transaction before the later ones of its process."""
+        last_acknowledged: dict[str, int] = {}
+        for transaction in self.transactions:
+            process = transaction.operation.process
+            if transaction.is_committed and process in last_acknowledged:
+                self.add(last_acknowledged[process], transaction.node, PROCESS)
+            if transaction.operation.outcome == "ok":
+                last_acknowledged[process] = transaction.node
+
+    def add_realtime_order(self) -> None:
+        """Order each acknowledged transaction before all that began after it completed."""
+        committed = [transaction for transaction in self.transactions if transaction.is_committed]
+        starts = [transaction.operation.invoked_at for transaction in committed]
+        junctions = self.add_suffix_junctions(committed, REALTIME)
+        for transaction in committed:
+            first_later = bisect_right(starts, transaction.operation.completed_at)
+            if first_later < len(junctions):
+                self.add(transaction.node, junctions[first_later], REALTIME)

@@ -1,0 +1,150 @@
+"""Infers dependencies from append-only lists.
+
+Every read of a key must be a prefix of the longest one, which therefore gives the order of the appends. A committed
+append that is missing from the longest read comes after all of its elements.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterable, Iterator
+from itertools import pairwise
+from typing import Any
+
+from cluster.check.workloads.result import AnomalyLog, Basis
+from cluster.check.workloads.txn.graph import RW, WR, WW, Graph, Label
+from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
+from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
+from cluster.check.workloads.values import value_of
+
+
+def observed_elements(history: KeyHistory) -> Iterable[Hashable]:
+    """Return the elements of the longest read. Any element beyond those is part of an anomaly."""
+    return max((read.value for read in history.reads), key=len, default=())
+
+
+def analyze_list(history: KeyHistory, graph: Graph, log: AnomalyLog) -> UnorderedWrites:
+    """Report the anomalies of one key, and add its dependencies to the graph."""
+    if not history.reads:
+        return UnorderedWrites(history.committed_writers(), {})
+    longest = max(history.reads, key=lambda read: len(read.value))
+    has_order = _check_elements(history, longest, log)
+    for read in history.reads:
+        if read.value != longest.value[: len(read.value)]:
+            has_order = False
+            _report_incompatible(history.key, read, longest, log)
+            _check_elements(history, read, log)
+
+    readers_by_length: dict[int, list[Transaction]] = {}
+    for read in _external_reads(history, log):
+        if _add_read_dependency(history, read, graph, log):
+            readers_by_length.setdefault(len(read.value), []).append(read.reader)
+    if not has_order:
+        return UnorderedWrites([], {})
+    for length, readers in readers_by_length.items():
+        if sum(history.key in reader.writes for reader in readers) > 1:
+            check_lost_update(history.key, _to_json(longest.value[:length]), readers, log)
+    _add_observed_order(history, longest, readers_by_length, graph)
+    unobserved = _add_unobserved_order(history, longest, readers_by_length.get(len(longest.value), []), graph)
+    return UnorderedWrites(unobserved, {})
+
+
+def _to_json(elements: Iterable[Hashable]) -> list[Any]:
+    return [value_of(element) for element in elements]
+
+
+def _check_elements(history: KeyHistory, read: Read, log: AnomalyLog) -> bool:
+    """Check where the elements of a read came from. Return whether the read is a possible order of appends."""
+    key = history.key
+    reader = read.reader.operation
+    if len(set(read.value)) < len(read.value):
+        element = Counter(read.value).most_common(1)[0][0]
+        log.add_once(key, "duplicate", reader, key=value_of(key), element=value_of(element))
+        return False
+    appends_seen: dict[Transaction, int] = {}
+    for element in read.value:
+        writer = check_origin(history, element, read.reader, log)
+        if writer is None:
+            continue
+        seen = appends_seen.get(writer, 0)
+        appends_seen[writer] = seen + 1
+        expected = writer.writes[key][seen]
+        if element != expected:
+            details = {"key": value_of(key), "element": value_of(element), "missing": value_of(expected)}
+            log.add_once(key, "reordered-appends", writer.operation, reader, **details)
+            return False
+    return True
+
+
+def _report_incompatible(key: Hashable, read: Read, longest: Read, log: AnomalyLog) -> None:
+    pairs = enumerate(zip(read.value, longest.value, strict=False))
+    index, elements = next((index, pair) for index, pair in pairs if pair[0] != pair[1])
+    details = {"key": value_of(key), "index": index, "elements": _to_json(elements)}
+    log.add_once(key, "incompatible-order", read.reader.operation, longest.reader.operation, **details)
+
+
+def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
+    """Yield the reads that precede their transaction's appends. Report reads that contradict those appends."""
+    for read in history.reads:
+        appends = read.reader.writes.get(history.key)
+        if appends is None:
+            yield read
+            continue
+        earlier = tuple(appends[: read.own_writes])
+        prefix = read.value[: max(0, len(read.value) - len(earlier))]
+        if prefix + earlier != read.value or any(history.writers.get(element) is read.reader for element in prefix):
+            details = {"key": value_of(history.key), "value": _to_json(read.value), "own_writes": _to_json(earlier)}
+            log.add("internal", read.reader.operation, **details)
+        elif not earlier:
+            yield read
+
+
+def _add_read_dependency(history: KeyHistory, read: Read, graph: Graph, log: AnomalyLog) -> bool:
+    """Add the wr dependency of a read. Return whether it read the initial state or a committed version."""
+    if not read.value:
+        return True
+    element = read.value[-1]
+    writer = history.writers.get(element)
+    if writer is None or not writer.is_committed:
+        return False
+    graph.add(writer.node, read.reader.node, WR, Label(history.key, element, element))
+    return check_final_write(history.key, element, writer, read.reader, log)
+
+
+def _committed_appends(history: KeyHistory, read: Read) -> list[tuple[int, Hashable, Transaction]]:
+    """Return the index, element and writer of each committed append in a read."""
+    return [
+        (index, element, writer)
+        for index, element in enumerate(read.value)
+        if (writer := history.writers.get(element)) is not None and writer.is_committed
+    ]
+
+
+def _add_observed_order(
+    history: KeyHistory, longest: Read, readers_by_length: dict[int, list[Transaction]], graph: Graph
+) -> None:
+    key = history.key
+    appends = _committed_appends(history, longest)
+    for (_, earlier, before), (_, later, after) in pairwise(appends):
+        graph.add(before.node, after.node, WW, Label(key, earlier, later, Basis.LIST_ORDER, longest.reader))
+    for index, element, writer in appends:
+        if index in readers_by_length:
+            label = Label(key, longest.value[index - 1] if index else None, element, Basis.NOT_IN_LIST)
+            for reader in readers_by_length[index]:
+                graph.add(reader.node, writer.node, RW, label)
+
+
+def _add_unobserved_order(
+    history: KeyHistory, longest: Read, readers: list[Transaction], graph: Graph
+) -> list[Transaction]:
+    """Order the appends that no read returned after the longest read and its `readers`. Return their writers."""
+    key = history.key
+    observed = set(longest.value)
+    writers = [writer for writer in history.committed_writers() if writer.writes[key][-1] not in observed]
+    for _, element, last_writer in _committed_appends(history, longest)[-1:]:
+        label = Label(key, element, None, Basis.NOT_IN_LIST, longest.reader)
+        for writer in writers:
+            graph.add(last_writer.node, writer.node, WW, label)
+    last_element = longest.value[-1] if longest.value else None
+    graph.add_anti_dependencies(readers, writers, Label(key, last_element, None, Basis.NOT_IN_LIST))
+    return writers

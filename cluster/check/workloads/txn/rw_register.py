@@ -1,0 +1,103 @@
+"""Infers dependencies from read-write registers.
+
+A read reveals only one write, so the order of a key's versions is known only in part:
+- The initial state (null) precedes every write.
+- A transaction that reads a key and then writes it installs a later version than the one it read.
+- Under a real-time model, a write is later than every version that was written or read before the write began.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Hashable, Iterable, Iterator
+
+from cluster.check.workloads.result import AnomalyLog, Basis
+from cluster.check.workloads.txn.graph import RW_REALTIME, WR, WW, Graph, Label
+from cluster.check.workloads.txn.transactions import KeyHistory, Read, Transaction
+from cluster.check.workloads.txn.versions import UnorderedWrites, check_final_write, check_lost_update, check_origin
+from cluster.check.workloads.values import value_of
+
+# Keeps the graph linear in size. Omitting an edge can turn `invalid` into `unknown`, but never into `valid`.
+_DIRECT_EDGES_MAX = 8
+
+
+def observed_values(history: KeyHistory) -> Iterable[Hashable]:
+    return (read.value for read in history.reads)
+
+
+def analyze_register(history: KeyHistory, graph: Graph, log: AnomalyLog) -> UnorderedWrites:
+    """Report the anomalies of one key, and add the dependencies that hold under every model to the graph."""
+    key = history.key
+    readers: dict[Transaction | None, list[Transaction]] = {}
+    for read in _external_reads(history, log):
+        if read.value is None:
+            readers.setdefault(None, []).append(read.reader)
+            continue
+        writer = check_origin(history, read.value, read.reader, log)
+        if writer is not None and writer.is_committed:
+            graph.add(writer.node, read.reader.node, WR, Label(key, read.value, read.value))
+            if check_final_write(key, read.value, writer, read.reader, log):
+                readers.setdefault(writer, []).append(read.reader)
+
+    writers = history.committed_writers()
+    for writer, its_readers in readers.items():
+        value = None if writer is None else writer.writes[key][-1]
+        check_lost_update(key, value_of(value), its_readers, log)
+        if writer is None:
+            graph.add_anti_dependencies(its_readers, writers, Label(key, None, None, Basis.INITIAL))
+            continue
+        updaters = [reader for reader in its_readers if key in reader.writes]
+        label = Label(key, value, None, Basis.READ_THEN_WRITE)
+        for updater in updaters:
+            graph.add(writer.node, updater.node, WW, label)
+        graph.add_anti_dependencies(its_readers, updaters, label)
+    return UnorderedWrites(writers, readers)
+
+
+def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
+    """Yield the reads that precede their transaction's writes, without immediate repeats. Report contradictions."""
+    key = history.key
+    previous: Read | None = None
+    for read in history.reads:
+        reader = read.reader
+        if read.own_writes or history.writers.get(read.value) is reader:
+            earlier = reader.writes[key][: read.own_writes]
+            if earlier[-1:] != [read.value]:
+                own_writes = [value_of(value) for value in earlier]
+                log.add(
+                    "internal", reader.operation, key=value_of(key), value=value_of(read.value), own_writes=own_writes
+                )
+            continue
+        if previous is not None and previous.reader is reader:
+            if previous.value == read.value:
+                continue
+            values = [value_of(previous.value), value_of(read.value)]
+            log.add("non-repeatable-read", reader.operation, key=value_of(key), values=values)
+        previous = read
+        yield read
+
+
+def add_realtime_overwrites(key: Hashable, writes: UnorderedWrites, graph: Graph) -> None:
+    """Add rw dependencies from the readers of each version to the writers that began after that version existed."""
+    writers = writes.writers
+    starts = [writer.operation.invoked_at for writer in writers]
+    indexes = {writer: index for index, writer in enumerate(writers)}
+    junctions: list[int] = []
+    for writer, readers in writes.readers.items():
+        if writer is None:
+            continue
+        evidence = min([writer, *readers], key=lambda transaction: transaction.operation.completed_at)
+        first_later = bisect_right(starts, evidence.operation.completed_at)
+        # A version that is read before its writer begins is already a cycle of wr and real-time dependencies.
+        if not indexes[writer] < first_later < len(writers):
+            continue
+        junctions = junctions or graph.add_suffix_junctions(writers, RW_REALTIME)
+        label = Label(key, writer.writes[key][-1], None, Basis.REALTIME, evidence)
+        for reader in readers:
+            # A reader that is itself a later writer must bypass the junctions that lead back to it.
+            own_index = indexes.get(reader, -1)
+            for index in range(first_later, own_index)[:_DIRECT_EDGES_MAX]:
+                graph.add(reader.node, writers[index].node, RW_REALTIME, label)
+            rest = max(first_later, own_index + 1)
+            if rest < len(writers):
+                graph.add(reader.node, junctions[rest], RW_REALTIME, label)

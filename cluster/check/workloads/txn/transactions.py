@@ -1,0 +1,110 @@
+"""Parses transactions, indexes their writes, and determines which ones committed."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import Any
+
+import msgspec
+
+from cluster.check.workloads.history import Operation
+from cluster.check.workloads.values import identify, identify_all, is_array, malformed_value
+
+
+class Transaction(msgspec.Struct, eq=False, gc=False):
+    """A transaction. Keys and values are identities (see `values.identify`).
+
+    Attributes:
+        node: The transaction's index in the history, and its node in the dependency graph.
+        writes: The values written to each key, in order.
+        is_committed: Whether it was acknowledged, or is indefinite and a successful read proves that it committed.
+    """
+
+    node: int
+    operation: Operation
+    writes: dict[Hashable, list[Hashable]]
+    is_committed: bool
+
+
+class Read(msgspec.Struct, frozen=True, gc=False):
+    """A read by an acknowledged transaction, which had by then written to the key `own_writes` times."""
+
+    reader: Transaction
+    value: Any
+    own_writes: int
+
+
+class KeyHistory(msgspec.Struct, gc=False):
+    """All accesses to one key, in invocation order.
+
+    Attributes:
+        writers: The writer of each value, whether or not it committed.
+        has_repeated_write: Whether a value was written twice, so that a read does not identify its writer.
+    """
+
+    key: Hashable
+    reads: list[Read] = []
+    writers: dict[Hashable, Transaction] = {}
+    has_repeated_write: bool = False
+
+    def committed_writers(self) -> list[Transaction]:
+        return [writer for writer in dict.fromkeys(self.writers.values()) if writer.is_committed]
+
+
+def parse_transactions(operations: Sequence[Operation], write_name: str) -> tuple[list[Transaction], list[KeyHistory]]:
+    """Parse transactions whose write step is `append` or `w`. Raise `Malformed` for an invalid request or result.
+
+    The value of a read is a tuple of elements for `append`, and a single value or None for `w`.
+    """
+    transactions = []
+    keys: dict[Hashable, KeyHistory] = {}
+    for node, operation in enumerate(operations):
+        transaction = Transaction(node, operation, {}, operation.outcome == "ok")
+        transactions.append(transaction)
+        for name, written_key, value in _validate_steps(operation, write_name):
+            key = identify(written_key)
+            history = keys.get(key)
+            if history is None:
+                history = keys[key] = KeyHistory(key)
+            if name == write_name:
+                identity = identify(value)
+                history.has_repeated_write |= identity in history.writers
+                history.writers[identity] = transaction
+                transaction.writes.setdefault(key, []).append(identity)
+            elif operation.outcome == "ok":
+                result = _parse_list(value, operation) if write_name == "append" else identify(value)
+                history.reads.append(Read(transaction, result, len(transaction.writes.get(key, ()))))
+    return transactions, list(keys.values())
+
+
+def _validate_steps(operation: Operation, write_name: str) -> Sequence[Any]:
+    """Return the steps of the result if the transaction succeeded, and otherwise those of the request."""
+    request = operation.value
+    if not is_array(request) or not all(_is_step(step, write_name) for step in request):
+        expected = f'a list of ["r", key, null] and ["{write_name}", key, value] steps'
+        raise malformed_value(operation.line, "transaction", request, expected)
+    if operation.outcome != "ok":
+        return request
+    result = operation.result
+    if not is_array(result) or len(result) != len(request) or not all(map(_completes_step, result, request)):
+        expected = f"the steps of the request on line {operation.line}, with the reads filled in"
+        raise malformed_value(operation.completion_line, "transaction result", result, expected)
+    return result
+
+
+def _is_step(step: Any, write_name: str) -> bool:
+    return is_array(step) and len(step) == 3 and (step[0] == "r" or (step[0] == write_name and step[2] is not None))
+
+
+def _completes_step(step: Any, request: Sequence[Any]) -> bool:
+    if not is_array(step) or len(step) != 3 or step[0] != request[0] or identify(step[1]) != identify(request[1]):
+        return False
+    return step[0] == "r" or identify(step[2]) == identify(request[2])
+
+
+def _parse_list(value: Any, operation: Operation) -> tuple[Hashable, ...]:
+    if value is None:
+        return ()
+    if not is_array(value):
+        raise malformed_value(operation.completion_line, "read result", value, "a list or null")
+    return identify_all(value)

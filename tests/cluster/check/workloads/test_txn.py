@@ -1,0 +1,175 @@
+"""Planted transaction anomalies, and the models that prohibit them."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.check.formats.entry import Malformed
+from cluster.check.workloads.consistency import parse_consistency
+from cluster.check.workloads.report import explain_anomaly
+from cluster.check.workloads.result import Reason, Verdict
+from cluster.core.errors import UsageError
+from tests.cluster.check.workloads.notation import Call, anomaly_names, build_history, check, txn
+
+LISTS = "txn-list-append"
+REGISTERS = "txn-rw-register"
+LEVELS = ("read-uncommitted", "read-committed", "snapshot-isolation", "serializable", "strict-serializable")
+UNCOMMITTED, COMMITTED, SNAPSHOT, SERIALIZABLE, STRICT = LEVELS
+LONG = (-1, 100)  # a span that overlaps every other transaction
+
+# Workload, anomaly, the weakest level that prohibits it, and transactions that run in sequence unless they have a span.
+PLANTED: list[tuple[str, str, str, list[Call | str]]] = [
+    (LISTS, "internal", UNCOMMITTED, ["append x 1; r x null"]),
+    (LISTS, "internal", UNCOMMITTED, ["r x [1]; append x 1"]),
+    (LISTS, "duplicate", UNCOMMITTED, ["append x 1", "r x [1,1]"]),
+    (LISTS, "never-written", UNCOMMITTED, ["append x 1", "r x [1,7]"]),
+    (LISTS, "incompatible-order", UNCOMMITTED, ["append x 1", "append x 2", "r x [1,2]", "r x [2,1]"]),
+    (LISTS, "reordered-appends", UNCOMMITTED, ["append x 1; append x 2", "r x [2]"]),
+    (LISTS, "G0", UNCOMMITTED, ["append x 1; append y 1", "append x 2; append y 2", "r x [1,2]; r y [2,1]"]),
+    (LISTS, "G1a", COMMITTED, [txn("append x 1", "fail"), "r x [1]; append y 1"]),
+    (LISTS, "G1b", COMMITTED, ["append x 1; append x 2", "r x [1]"]),
+    (LISTS, "G1c", COMMITTED, ["append x 1; r y [1]", "append y 1; r x [1]"]),
+    (LISTS, "G-single", SNAPSHOT, ["append x 1; append y 1", "r x [1]; r y null"]),
+    (LISTS, "lost-update", SNAPSHOT, ["r x null; append x 1", "r x null; append x 2"]),
+    (LISTS, "G-nonadjacent", SNAPSHOT, ["append x 1", "append y 1", "r x [1]; r y null", "r x null; r y [1]"]),
+    (LISTS, "G2", SERIALIZABLE, ["r x null; append y 1", "r y null; append x 1"]),
+    (LISTS, "G0-realtime", STRICT, ["append x 1", "append x 2", txn("r x [2,1]", span=LONG)]),
+    (LISTS, "G1c-realtime", STRICT, ["r x [1]", "append x 1"]),
+    (LISTS, "G-single-realtime", STRICT, ["append x 1", "r x null"]),
+    (LISTS, "G2-realtime", STRICT, ["append x 1", "r y null", txn("r x null; append y 1", span=LONG)]),
+    (REGISTERS, "internal", UNCOMMITTED, ["w x 1; r x null"]),
+    (REGISTERS, "never-written", UNCOMMITTED, ["w x 1", "r x 7"]),
+    (REGISTERS, "G0", UNCOMMITTED, ["w x 1; r y 2; w y 1", "w y 2; r x 1; w x 2"]),
+    (REGISTERS, "G1a", COMMITTED, [txn("w x 1", "fail"), "r x 1; w y 1"]),
+    (REGISTERS, "G1b", COMMITTED, ["w x 1; w x 2", "r x 1"]),
+    (REGISTERS, "G1c", COMMITTED, ["w x 1; r y 1", "w y 1; r x 1"]),
+    (REGISTERS, "G-single", SNAPSHOT, ["w x 1; w y 1", "r x 1; r y null"]),
+    (REGISTERS, "lost-update", SNAPSHOT, ["w x 1", "r x 1; w x 2", "r x 1; w x 3"]),
+    (REGISTERS, "non-repeatable-read", SNAPSHOT, ["w x 1", "w x 2", "r x 1; r x 2"]),
+    (REGISTERS, "G-nonadjacent", SNAPSHOT, ["w x 1", "w y 1", "r x 1; r y null", "r x null; r y 1"]),
+    (REGISTERS, "G2", SERIALIZABLE, ["r x null; w y 1", "r y null; w x 1"]),
+    (REGISTERS, "G0-realtime", STRICT, ["r x 1; w x 2", "w x 1"]),
+    (REGISTERS, "G1c-realtime", STRICT, ["r x 1", "w x 1"]),
+    (REGISTERS, "G-single-realtime", STRICT, ["w x 1", "w x 2", "r x 1"]),
+    (REGISTERS, "G2-realtime", STRICT, ["w x 1", "r y null", txn("r x null; w y 1", span=LONG)]),
+]
+
+
+def calls_of(transactions: list[Call | str]) -> list[Call]:
+    return [txn(one) if isinstance(one, str) else one for one in transactions]
+
+
+@pytest.mark.parametrize(("workload", "name", "weakest", "transactions"), PLANTED)
+def test_anomaly_is_reported_from_its_level_upwards(
+    workload: str, name: str, weakest: str, transactions: list[Call | str]
+) -> None:
+    operations = build_history(calls_of(transactions))
+    for level in LEVELS:
+        result = check(workload, operations, level)
+        if LEVELS.index(level) < LEVELS.index(weakest):
+            assert result.verdict is Verdict.VALID
+        else:
+            assert name in anomaly_names(result)
+
+
+# Workloads differ only in the write step and in how a read shows the one value 1.
+@pytest.mark.parametrize(("workload", "write", "one"), [(LISTS, "append", "[1]"), (REGISTERS, "w", "1")])
+@pytest.mark.parametrize(("order", "model"), [("realtime", STRICT), ("process", "strong-session-serializable")])
+def test_nonadjacent_cycle_through_an_order_edge(workload: str, write: str, one: str, order: str, model: str) -> None:
+    calls = [
+        txn(f"{write} x 1", process=0),
+        txn("r y null", process=0),
+        txn(f"{write} y 1", span=LONG),
+        txn(f"r y {one}; r x null", span=LONG),
+    ]
+    assert anomaly_names(check(workload, build_history(calls), model)) == {f"G-nonadjacent-{order}"}
+
+
+@pytest.mark.parametrize(
+    ("name", "first", "last", "concurrent"),
+    [
+        ("G0", "append x 1", "append x 2", "r x [2,1]"),
+        ("G1c", "r x [1]", "append x 1", "r z null"),
+        ("G-single", "append x 1", "r x null", "r z null"),
+        ("G2", "append x 1", "r y null", "r x null; append y 1"),
+    ],
+)
+def test_session_order_applies_within_one_process(name: str, first: str, last: str, concurrent: str) -> None:
+    def run(last_process: int) -> set[str]:
+        calls = [txn(first, process=0), txn("r z null", process=0), txn(last, process=last_process)]
+        result = check(LISTS, build_history([*calls, txn(concurrent, span=LONG)]), "strong-session-serializable")
+        assert all(len(anomaly.cycle) <= 3 for anomaly in result.anomalies)
+        return anomaly_names(result)
+
+    assert run(last_process=0) == {f"{name}-process"}
+    assert run(last_process=1) == set()
+
+
+def test_indefinite_transaction_may_commit_late_or_never() -> None:
+    calls = calls_of([txn("append x 1", "info"), txn("append x 2", "info"), "r x null", "r x [1]"])
+    assert check(LISTS, build_history(calls)).verdict is Verdict.VALID
+
+
+def test_observed_indefinite_transaction_must_be_atomic() -> None:
+    calls = [txn("append x 1; append y 1", "info"), txn("r x [1]; r y null")]
+    assert anomaly_names(check(LISTS, build_history(calls))) == {"G-single"}
+
+
+def test_permitted_anomaly_is_listed() -> None:
+    calls = calls_of(["r x null; append y 1", "r y null; append x 1"])
+    assert check(LISTS, build_history(calls), SNAPSHOT).permitted == ("G2",)
+
+
+def test_repeated_value_makes_the_verdict_unknown() -> None:
+    result = check(LISTS, build_history(calls_of(["append x 1", "append x 1", "r x [1,1]"])))
+    assert (result.verdict, result.reason) == (Verdict.UNKNOWN, Reason.REPEATED_WRITES)
+
+
+def test_blind_writes_without_a_valid_order_are_not_called_valid() -> None:
+    calls = calls_of(["w x 1; w y 1", "w x 2; w y 2", "r x 1; r y 2"])
+    result = check(REGISTERS, build_history(calls), SERIALIZABLE)
+    assert (result.verdict, result.reason) == (Verdict.UNKNOWN, Reason.UNORDERED_WRITES)
+
+
+@pytest.mark.parametrize("only", ["append x 1", "r x null", txn("append x 1", "info")])
+def test_history_without_reads_or_writes_is_vacuous(only: Call | str) -> None:
+    assert check(LISTS, build_history(calls_of([only]))).verdict is Verdict.VACUOUS
+
+
+def ring(size: int) -> list[Call]:
+    return [txn(f"append k{number} 1; r k{(number + 1) % size} [1]") for number in range(size)]
+
+
+def test_cycle_longer_than_the_recursion_limit_is_abbreviated() -> None:
+    (anomaly,) = check(LISTS, build_history(ring(3_000))).anomalies
+    assert (anomaly.name, len(anomaly.cycle)) == ("G1c", 3_000)
+    assert len(explain_anomaly(anomaly)) < 30
+
+
+def test_witness_is_the_shortest_cycle_of_its_component() -> None:
+    calls = ring(50)
+    calls[20] = txn("append k20 1; r k21 [1]; r k18 [1]")
+    (anomaly,) = check(LISTS, build_history(calls)).anomalies
+    assert len(anomaly.cycle) == 3
+
+
+@pytest.mark.parametrize(
+    ("request_steps", "result_steps"),
+    [
+        (1, 1),
+        ([["w", "x", 1]], [["w", "x", 1]]),
+        ([["append", "x", None]], [["append", "x", None]]),
+        ([["append", "x", 1]], [["append", "x", 2]]),
+        ([["r", "x", None]], []),
+        ([["r", "x", None]], [["r", "x", 5]]),
+    ],
+)
+def test_malformed_transaction_is_rejected(request_steps: object, result_steps: object) -> None:
+    with pytest.raises(Malformed):
+        check(LISTS, build_history([Call("txn", request_steps, result_steps)]))
+
+
+def test_model_names_are_normalized() -> None:
+    assert parse_consistency(":Read-Committed, strong-serializable") == (COMMITTED, STRICT)
+    with pytest.raises(UsageError, match="unknown consistency model 'eventual'"):
+        parse_consistency("eventual")
