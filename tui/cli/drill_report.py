@@ -47,10 +47,11 @@ def format_drill_report(drill: SavedDrill) -> str:
     spec = spec_for_reports(drill)
     drill = with_effects(drill)
     facts = [*_incident_lines(drill, spec), *_diagnosis_lines(drill, spec), *_change_lines(drill, spec)]
+    explanations = (describe_key_signal(spec), " ".join(spec.drill.lesson.split()))
     paragraphs = [
         [_wrap(_headline(drill)), *_score_lines(drill, spec)],
         [_wrap(f"  {label:<10}  {text}") for label, text in facts],
-        *([_wrap(text)] for text in (describe_key_signal(spec), " ".join(spec.drill.lesson.split())) if text),
+        *(wrap_words(mask_controls(text), columns()) for text in explanations if text),
     ]
     return "\n\n".join("\n".join(lines) for lines in paragraphs)
 

@@ -43,7 +43,7 @@ def list_follow_ups(facts: IncidentFacts) -> list[FollowUp]:
     if facts.is_lab:
         items.append(_lab_repair(facts))
     else:
-        items += _responder_changes(facts, [setting for setting in changed if setting not in covered])
+        items += _responder_changes(facts, [setting for setting in changed if setting not in covered], in_effect)
         items += _missing_fix(facts, covered | in_effect)
         items += _remediation(facts, items)
     if facts.impacted and not facts.log.alerts and all(item.kind != "detect" for item in items):
@@ -144,8 +144,8 @@ def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> st
     if not effects.minimal_fix:
         return f"{measured}, so use it only after the root cause is fixed."
     if in_effect.issuperset(effects.minimal_fix):
-        return f"{measured}, so it depends on {_join(effects.minimal_fix)} staying in place."
-    return f"{measured}, so use it only together with {_join(effects.minimal_fix)}."
+        return f"{measured}, so keep the minimal fix in place: {_join(effects.minimal_fix)}."
+    return f"{measured}, so the minimal fix must come first: {_join(effects.minimal_fix)}."
 
 
 def _assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
@@ -160,7 +160,7 @@ def _assessment(facts: IncidentFacts, setting: str) -> Assessment | None:
     return {Rating.NONE: Assessment.NEEDLESS, Rating.WORSENS: Assessment.HARMFUL}.get(rating, Assessment.HELPFUL)
 
 
-def _responder_changes(facts: IncidentFacts, settings: Iterable[str]) -> Iterator[FollowUp]:
+def _responder_changes(facts: IncidentFacts, settings: Iterable[str], in_effect: set[str]) -> Iterator[FollowUp]:
     """Yield an item for each remaining change: done if it helped, and otherwise a request to revert or review it."""
     for setting in settings:
         assessment = _assessment(facts, setting)
@@ -169,7 +169,8 @@ def _responder_changes(facts: IncidentFacts, settings: Iterable[str]) -> Iterato
         elif assessment is None:
             yield FollowUp("mitigate", f"Decide whether to keep {setting}: its effect on its own was not measured.")
         else:
-            yield FollowUp("mitigate", f"Set {setting}.", done=True, settings=(setting,))
+            text = f"Set {setting}. {_explain_harm(facts, setting, in_effect)}".strip()
+            yield FollowUp("mitigate", text, done=True, settings=(setting,))
 
 
 def _missing_fix(facts: IncidentFacts, accounted_for: set[str]) -> Iterator[FollowUp]:

@@ -21,7 +21,7 @@ from scenarios.drill.debrief import (
     name_releases,
 )
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.impact_units import format_count, format_duration
+from scenarios.drill.impact_units import ImpactMeter, format_count, format_duration
 from scenarios.drill.log import ActionRecord, current_pins, last_action, last_diagnosis
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
 from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence, capitalize, format_batches
@@ -90,7 +90,7 @@ def _severity(facts: IncidentFacts) -> str:
     rated = f"SEV{facts.spec.drill.severity}"
     declared = last_action(facts.log.actions, Verb.SEVERITY)
     if declared is None:
-        return f"{rated} (the responder declared no severity)"
+        return rated if facts.log.rules == 1 else f"{rated} (the responder declared no severity)"
     if f"SEV{declared.action.argument}" == rated:
         return rated
     return f"{rated} (the responder declared SEV{declared.action.argument})"
@@ -130,7 +130,7 @@ def _summarize_impact(facts: IncidentFacts) -> str:
     if not facts.impacted:
         return "No customer impact was recorded."
     duration = format_duration(facts.impact_duration_s)
-    return f"The incident caused the following impact over {duration}: {facts.meter.describe(facts.impacted)}."
+    return f"The impact lasted {duration}: {facts.meter.describe(facts.impacted)}."
 
 
 def _summarize_outcome(facts: IncidentFacts) -> str:
@@ -169,6 +169,10 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
             f"Extent: {format_batches(impacted)}, out of "
             f"{format_count(len(facts.log.valid_affected), 'batch', 'batches')} of requests since the incident began",
         ]
+        if facts.meter == ImpactMeter() and facts.meter.count(impacted):
+            unit = facts.spec.drill.impact
+            missing = f" This drill's log has no count of {unit.many}." if unit is not None else ""
+            items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
         items.append("None recorded")
     if invalid := [batch for batch in facts.log.batches if batch.affected and batch.invalid]:

@@ -123,7 +123,7 @@ def format_batches(batches: Iterable[BatchResult]) -> str:
 
 def capitalize(text: str) -> str:
     """Capitalize the first letter, unless the first word is an identifier such as `w1`."""
-    return text[:1].upper() + text[1:] if text.partition(" ")[0].isalpha() else text
+    return text[:1].upper() + text[1:] if text.partition(" ")[0].rstrip(":,").isalpha() else text
 
 
 def as_sentence(text: str) -> str:

@@ -1,0 +1,271 @@
+"""The statements of a post-mortem, checked against the values in the drill's log.
+
+Batches start every 20 s and last 5 s. The page comes at 43 s, and an impacted batch has 17 violations for 15 orders.
+"""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.debrief import rate_setting
+from scenarios.drill.effects import load_shipped
+from scenarios.drill.ground_truth import GroundTruth
+from scenarios.drill.history import FORMAT, SavedDrill
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log import ActionOutcome, Pause, Remark
+from scenarios.drill.plan import Release
+from scenarios.drill.postmortem import render_postmortem
+from scenarios.drill.postmortem.action_items import FollowUp, list_follow_ups
+from scenarios.drill.postmortem.facts import IncidentFacts
+from scenarios.drill.rating import Rating
+from scenarios.drill.scoring import score_drill
+from scenarios.drill.selection import SEEDED_SLUGS
+from scenarios.spec.drill import ActionItem, DrillSpec
+from tests.marks import exhaustive_except
+from tests.scenarios.drill.evaluation.simulation import simulate
+from tests.scenarios.drill.evaluation.strategies import STRATEGIES
+from tests.scenarios.drill.saved_drills import FAULT, GOOD_RESPONSE, RIGHT, build_drill, with_log
+
+
+def sections(drill: SavedDrill) -> dict[str, str]:
+    """Render a post-mortem and split it by heading. The key "" is the header."""
+    assert drill.spec is not None
+    header, *rest = re.split(r"^## (.*)\n", render_postmortem(drill, drill.spec), flags=re.MULTILINE)
+    return {"": header, **dict(zip(rest[::2], rest[1::2], strict=True))}
+
+
+def rows(section: str) -> list[tuple[str, ...]]:
+    return [tuple(line[2:-2].split(" | ")) for line in section.splitlines() if line.startswith("|")][2:]
+
+
+def follow_ups(drill: SavedDrill) -> list[FollowUp]:
+    assert drill.spec is not None
+    return list_follow_ups(IncidentFacts(drill, drill.spec))
+
+
+def with_spec(drill: SavedDrill, **fields: object) -> SavedDrill:
+    assert drill.spec is not None
+    return replace(drill, spec=replace(drill.spec, drill=replace(drill.spec.drill, **fields)))
+
+
+def test_resolved_incident_has_its_impact_trigger_detection_and_times() -> None:
+    found = sections(build_drill("..✖✖✓✓", *GOOD_RESPONSE, trainee="Ann"))
+    assert "**Responder:** Ann\n- **Status:** resolved" in found[""]
+    assert "- Total: 30 orders charged twice\n- Duration: 25 s, from T−0:03 to T+0:22\n" in found["Impact"]
+    assert f"- T−0:02: {FAULT}\n- Recurred in batches 4–6" in found["Trigger"]
+    assert "CustomerErrors fired: errors: 15\n- Time to detect: 3 s after" in found["Detection"]
+    assert [result.removesuffix(" after the page") for _, result in rows(found["Response times"])] == [
+        "6 s",
+        "8 s",
+        "10 s",
+        "15 s",
+        "25 s",
+        "1 min 10 s",
+    ]
+    assert "violation" not in "".join(found.values())
+
+
+def test_timeline_merges_similar_batches_and_lists_the_response() -> None:
+    assert [
+        row for row in rows(sections(build_drill("..✖✖✓✓", *GOOD_RESPONSE))["Timeline"]) if "Diagnosis" not in row[1]
+    ] == [
+        ("T−0:43", "Batches 1–2 (until T−0:18): normal operation"),
+        ("T−0:03", "Batches 3–4 (until T+0:22): 30 orders charged twice"),
+        ("T−0:02", f"Fault: {FAULT}"),
+        ("T+0:00", "Alert CustomerErrors fired: errors: 15"),
+        ("T+0:06", "Page acknowledged"),
+        ("T+0:08", "Severity set to SEV1"),
+        ("T+0:10", "Status update: “Investigating”"),
+        ("T+0:25", "Set fencing=on"),
+        ("T+0:37", "Batches 5–6 (until T+1:02): no impact"),
+        ("T+1:02", "Recovery confirmed by 2 consecutive clean batches"),
+        ("T+1:10", "Incident resolved"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "status", "is_ongoing"),
+    [
+        ("..✖✖✖", "ongoing", True),
+        ("..✖✓✓✖", "ongoing", True),
+        ("..✖½½", "ongoing", True),
+        ("..✖✖✓", "recovery not confirmed", False),
+        ("..✖✓✓", "recovered, but not marked as resolved", False),
+    ],
+)
+def test_status_follows_the_last_batches(pattern: str, status: str, is_ongoing: bool) -> None:
+    found = sections(build_drill(pattern, (10, Verb.RESOLVE, "")))
+    assert f"**Status:** {status}\n" in found[""]
+    assert ("still ongoing" in found["Impact"]) is is_ongoing
+    assert dict(rows(found["Response times"]))["Time to resolve"] == "not reached"
+    assert "Attempt to resolve rejected" in found["Timeline"]
+
+
+def test_unserved_requests_and_invalid_batches_are_stated() -> None:
+    impact = sections(build_drill("..✖!½"))["Impact"]
+    assert "Total: 15 orders charged twice, at worst 50% of requests served" in impact
+    assert "Extent: batches 3, 5, out of 2 batches" in impact
+    assert "Not counted: 1 run without a valid result (batch 4)" in impact
+
+
+def test_violations_outside_the_business_unit_are_not_reported_as_no_impact() -> None:
+    drill = build_drill("..✖")
+    *baseline, batch = drill.log.batches
+    drill = with_log(drill, batches=(*baseline, replace(batch, truth=GroundTruth(impact=0))))
+    assert "Total: 17 correctness failures" in sections(drill)["Impact"]
+
+
+def test_drill_without_business_units_is_reported_in_violations() -> None:
+    drill = build_drill("..✖✖✓✓", GOOD_RESPONSE[0], GOOD_RESPONSE[-2])
+    old = with_log(drill, rules=1, batches=tuple(replace(batch, truth=GroundTruth()) for batch in drill.log.batches))
+    found = sections(old)
+    assert "Total: 34 violations" in found["Impact"]
+    assert "severity" not in found["Response times"]
+    assert dict(rows(found["Response times"]))["Time to mitigate"] == "25 s after the page"
+
+
+def test_misdiagnosis_is_separate_from_the_root_cause() -> None:
+    drill = build_drill("..✖✖", (5, Verb.DIAGNOSE, RIGHT), (9, Verb.DIAGNOSE, "client_retry"))
+    assert drill.spec is not None
+    found = sections(drill)
+    why_not = next(item.why_not for item in drill.spec.drill.diagnoses if item.id == "client_retry")
+    assert found["Root cause"].strip().startswith(drill.log.plan.root_cause)
+    assert f"incorrect: client_retry. Why it does not fit: {why_not}" in found["Root cause"]
+    assert dict(rows(found["Response times"]))["Time to the correct diagnosis"] == "not reached"
+
+
+def test_drill_interrupted_before_the_incident_claims_no_cause_or_impact() -> None:
+    found = sections(replace(build_drill(".."), ended=False))
+    assert list(found) == ["", "Summary", "Timeline"]
+    assert "not observed (the drill was interrupted)" in found[""]
+
+
+def test_incident_without_an_alert_has_no_response_times() -> None:
+    drill = with_spec(build_drill("..½½"), action_items=())
+    found = sections(drill)
+    assert "No alert fired" in found["Detection"]
+    assert "Response times" not in found
+    assert "detect" in [item.kind for item in follow_ups(drill)]
+
+
+def test_instructor_pause_is_excluded_from_response_times_and_fault_is_listed() -> None:
+    drill = build_drill("..✖✖✓✓", *GOOD_RESPONSE)
+    found = sections(with_log(drill, pauses=(Pause(44.0, 48.0),), remarks=(Remark(50.0, "inject", "pause payd 3s"),)))
+    assert dict(rows(found["Response times"]))["Time to acknowledge"] == "2 s after the page"
+    assert "T+0:07: the instructor injected an additional fault: pause payd 3s" in found["Trigger"]
+    assert "Not comparable" in found["Drill score"]
+
+
+def test_triggering_releases_are_named_with_their_ids() -> None:
+    drill = build_drill("..✖✖", slug="hll-bad-merge")
+    before, after = (batch.settings for batch in drill.log.batches[1:3])
+    changed = [f"{name}={value}" for name, value in after.items() if before[name] != value]
+    assert changed
+    trigger = sections(drill)["Trigger"]
+    assert all(f"{drill.log.plan.release_id(setting)}: {setting}" in trigger for setting in changed)
+
+
+def test_score_table_adds_up_to_the_total() -> None:
+    drill = build_drill("..✖✖✓✓", (1, Verb.HINT, "x"), (2, Verb.MITIGATE, "watchdog=on"), *GOOD_RESPONSE[2:])
+    points = [float(cell.split()[0].replace("−", "-")) for _, cell, _ in rows(sections(drill)["Drill score"])]
+    assert min(points) < 0
+    assert round(sum(points)) == drill.score.total
+
+
+def test_minimal_spec_gives_no_empty_statement() -> None:
+    drill = build_drill("..✖✖")
+    assert drill.spec is not None
+    minimal = replace(drill.spec, drill=DrillSpec(diagnoses=drill.spec.drill.diagnoses))
+    found = sections(replace(drill, spec=minimal, effects=None))
+    assert "Lessons learned" not in found
+    assert "Key signal" not in found["Root cause"]
+
+
+# ---- action items
+
+
+@pytest.mark.parametrize(
+    ("values", "done"), [(("on",), True), ((), False), (("on", "off"), False), (("on", "off", "on"), True)]
+)
+def test_item_is_done_only_if_its_setting_is_still_in_effect(values: tuple[str, ...], done: bool) -> None:
+    drill = build_drill("..✖✖", *((at_s, Verb.MITIGATE, f"fencing={value}") for at_s, value in enumerate(values)))
+    assert [item.done for item in follow_ups(drill) if "fencing=" in item.text] == [done]
+
+
+def test_needless_change_is_to_be_reverted() -> None:
+    drill = build_drill("..✖✖✓✓", (2, Verb.MITIGATE, "watchdog=on"), *GOOD_RESPONSE)
+    (item,) = (item for item in follow_ups(drill) if "watchdog" in item.text)
+    assert (item.done, item.text.split()[0]) == (False, "Revert")
+
+
+def test_setting_from_a_release_completes_an_item() -> None:
+    drill = with_spec(build_drill("..✖✖"), action_items=(ActionItem(text="Renew locks", settings=("watchdog=on",)),))
+    drill = with_log(drill, plan=replace(drill.log.plan, releases=(Release(2, "watchdog=on"),)))
+    assert follow_ups(drill)[0].done
+
+
+def test_other_value_that_is_a_measured_fix_completes_an_item() -> None:
+    drill = build_drill("..✖✖✓✓", (25, Verb.MITIGATE, "inventory=cp"), slug="pn-counter-oversell")
+    drill = with_spec(drill, action_items=(ActionItem(text="Bound the stock", settings=("inventory=bounded",)),))
+    assert [(item.done, item.settings) for item in follow_ups(drill) if item.settings] == [(True, ("inventory=cp",))]
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"action_items": (ActionItem(text="Check headers", settings=("merge=checked",)),)},
+        {"action_items": (), "fixing_actions": ("Check headers (merge=checked)",)},
+    ],
+    ids=["action item", "released spec"],
+)
+def test_recommended_setting_that_is_harmful_alone_is_explained(fields: dict[str, object]) -> None:
+    drill = with_spec(build_drill("..✖✖", slug="hll-bad-merge"), **fields)
+    assert drill.effects is not None
+    assert rate_setting(drill.effects, "merge=checked")[0] is Rating.WORSENS
+    (item,) = (item for item in follow_ups(drill) if "merge=checked" in item.settings)
+    assert "On its own, merge=checked worsens the impact" in item.text
+    assert all(setting in item.text for setting in drill.effects.minimal_fix)
+
+
+def test_remedy_without_settings_is_not_listed_as_open() -> None:
+    drill = with_spec(build_drill("..✖✖✓✓", *GOOD_RESPONSE), action_items=(), fixing_actions=("Enable fencing",))
+    lines = sections(drill)["Action items"].splitlines()
+    assert "- Enable fencing" in lines
+    assert "- [x] **Mitigate:** Set fencing=on." in lines
+
+
+@pytest.mark.parametrize(
+    ("pattern", "outcome", "done"),
+    [("..✖✖✓✓", ActionOutcome.REPAIRED, True), ("..✖✖✖✖", ActionOutcome.WRONG_REPAIR, False)],
+)
+def test_lab_repair_is_done_only_if_the_crew_found_the_fault(pattern: str, outcome: ActionOutcome, done: bool) -> None:
+    drill = build_drill(pattern, (5, Verb.DIAGNOSE, RIGHT), (20, Verb.MITIGATE, "repair=yes"), slug=LAB)
+    diagnosis, repair = drill.log.actions
+    drill = with_log(drill, actions=(diagnosis, replace(repair, outcome=outcome, delayed_until_s=repair.at_s + 10)))
+    assert [item.done for item in follow_ups(drill) if item.text.startswith("Repair the fault")] == [done]
+    assert "repair=yes" not in sections(drill)["Timeline"]
+
+
+@pytest.mark.parametrize("slug", exhaustive_except([*SEEDED_SLUGS, LAB], {"hll-bad-merge", "double-refund", LAB}))
+@pytest.mark.parametrize("strategy", ["everything-on", "top-down", "investigation"])
+def test_simulated_drill_has_consistent_action_items_and_times(strategy: str, slug: str) -> None:
+    trainee = simulate(STRATEGIES[strategy], slug, 3)
+    log = trainee.log()
+    effects = None if slug == LAB else load_shipped(slug)
+    drill = SavedDrill(FORMAT, 0.0, True, log, score_drill(log, trainee.spec.drill), True, "", trainee.spec, effects)
+    items = follow_ups(drill)
+    in_effect = set(map("=".join, trainee.settings.items()))
+    for item in items:
+        if item.settings:
+            assert item.done == in_effect.issuperset(item.settings)
+        for setting in item.settings:
+            assert not any(other.text.startswith(f"Revert {setting}:") for other in items)
+            assert rate_setting(effects, setting)[0] is not Rating.WORSENS or f"On its own, {setting}" in item.text
+    mitigated_s = IncidentFacts(drill, trainee.spec).mitigated_s
+    recover_s = None if mitigated_s is None else round(log.elapsed_s(log.alerts[0].at_s, mitigated_s), 1)
+    assert recover_s == drill.score.times.recover_s
+    assert ("not reached" in dict(rows(sections(drill)["Response times"]))["Time to mitigate"]) != drill.score.recovered
