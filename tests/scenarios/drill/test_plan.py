@@ -80,3 +80,31 @@ def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None
     assert found == ["1000", "2000", "2000"]
     shift.perform(DrillAction("set", "ttl_ms=500"))
     assert shift.settings["ttl_ms"] == "500"
+
+
+def test_menu_holds_only_the_incidents_own_diagnoses() -> None:
+    for spec in CARDS:
+        own = {diagnosis.id for diagnosis in spec.drill.diagnoses}
+        assert {choice.id for choice in plan_incident_drill(spec, CARDS, 7, 2).choices} <= own, spec.slug
+
+
+def test_incident_with_few_diagnoses_borrows_the_root_causes_of_others() -> None:
+    spec = load_incident("stale-lock-holder").spec
+    sparse = replace(spec, drill=replace(spec.drill, diagnoses=(spec.drill.root_cause,)))
+    assert len(set(plan_incident_drill(sparse, CARDS, 7, 2).choice_texts)) == LEVELS[2].choice_count
+
+
+def test_settings_and_values_are_shuffled_by_seed() -> None:
+    spec = load_incident("stale-lock-holder").spec
+    menus = [plan(seed=seed).ordered_settings(spec) for seed in range(30)]
+    assert {menu[0].name for menu in menus} == {setting.name for setting in menus[0]}
+    assert len({setting.values for menu in menus for setting in menu if setting.name == "fencing"}) == 2
+    assert plan(seed=0).ordered_settings(spec) == menus[0]
+
+
+def test_trigger_is_the_release_whose_rollback_helps_and_its_id_varies_by_seed() -> None:
+    spec = load_incident("hll-bad-merge").spec
+    plans = [plan_incident_drill(spec, CARDS, seed, 2, helpful=["precision=14"]) for seed in range(5)]
+    assert all(found.trigger_releases == (found.release_id("precision=mixed"),) for found in plans)
+    assert len({found.trigger_releases for found in plans}) == len(plans)
+    assert plan().trigger_releases == ()

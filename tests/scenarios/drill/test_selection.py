@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_specs
-from scenarios.drill.selection import SEED_COUNT, filter_by_family, pick_incident, seed_for
+from scenarios.drill.selection import SEED_COUNT, filter_by_family, pick_incident, seed_for, seeded_specs
 
 CARDS = load_specs()
 
@@ -34,3 +35,20 @@ def test_unknown_family_error_lists_all_families(words: str, why: str) -> None:
     with pytest.raises(UsageError, match=why) as refused:
         filter_by_family(CARDS, words)
     assert all(card.scenario.family in str(refused.value) for card in CARDS)
+
+
+def test_seed_selects_the_same_incident_from_a_larger_catalog() -> None:
+    extra = replace(CARDS[0], scenario=replace(CARDS[0].scenario, slug="extra"))
+    for seed in range(50):
+        assert pick_incident(seeded_specs([extra, *reversed(CARDS)]), seed) is pick_incident(seeded_specs(CARDS), seed)
+    assert pick_incident(seeded_specs(CARDS), 103).slug == "split-brain-scheduler"
+
+
+def test_seed_is_rejected_if_the_catalog_lacks_a_built_in_incident() -> None:
+    with pytest.raises(UsageError, match=CARDS[0].slug):
+        seeded_specs(CARDS[1:])
+
+
+def test_no_seed_is_searched_for_an_incident_of_a_pack() -> None:
+    with pytest.raises(UsageError, match="my-incident"):
+        seed_for("my-incident", CARDS, 1)

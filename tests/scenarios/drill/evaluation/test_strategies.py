@@ -1,0 +1,55 @@
+"""Strategies that never read the records score poorly, and a correct investigation scores well."""
+
+from __future__ import annotations
+
+from statistics import fmean
+
+import pytest
+from click.testing import CliRunner
+
+from scenarios.drill.actions import is_basic_script, parse_drill_script
+from scenarios.drill.factory import load_drill_spec, plan_drill
+from scenarios.drill.lab.faults import LAB
+from scenarios.drill.plan import LEVELS
+from scenarios.drill.scoring import score_drill
+from tests.marks import exhaustive_except
+from tests.scenarios.drill.evaluation.__main__ import main
+from tests.scenarios.drill.evaluation.simulation import simulate
+from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, everything_on, investigation, top_down
+from tests.scenarios.drill.evaluation.table import score_strategy, simulated_total
+
+
+@pytest.mark.parametrize("seed_count", exhaustive_except([1, 8], [1]))
+@pytest.mark.parametrize("name", BLIND_STRATEGIES)
+def test_blind_strategy_averages_at_most_40(name: str, seed_count: int) -> None:
+    scores = score_strategy(BLIND_STRATEGIES[name], range(1, seed_count + 1))
+    assert len(scores) == 34
+    assert fmean(map(fmean, scores.values())) <= 40
+
+
+def test_two_minute_investigation_scores_at_least_90_in_every_drill() -> None:
+    scores = score_strategy(investigation, [1])
+    assert {drill: totals for drill, totals in scores.items() if min(totals) < 90} == {}
+
+
+@pytest.mark.parametrize("level", LEVELS)
+def test_every_level_allows_a_two_minute_investigation(level: int) -> None:
+    assert simulated_total(investigation, "retry-double-charge", 1, level) == 100
+
+
+@pytest.mark.parametrize("slug", ["stale-lock-holder", "double-refund", "saga-no-compensation"])
+def test_blind_strategies_do_restore_the_service(slug: str) -> None:
+    for strategy in (everything_on, top_down):
+        trainee = simulate(strategy, slug, 1)
+        score = score_drill(trainee.log(), trainee.spec.drill)
+        assert score.recovered
+        assert (score.parts["taken"], score.parts["communication"]) == (5, 5)
+
+
+@pytest.mark.parametrize("slug", ["stale-lock-holder", LAB])
+def test_printed_script_is_a_valid_drill_script(slug: str) -> None:
+    result = CliRunner().invoke(main, ["script", "try-every-answer", slug, "--seed", "3"])
+    spec = load_drill_spec(slug, 3)
+    actions = parse_drill_script(result.output, "script", spec, plan_drill(spec, 3, 2).choices)
+    assert actions
+    assert not is_basic_script(actions)
