@@ -12,14 +12,19 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.actions import parse_action
+from scenarios.drill.actions import DrillAction, Verb, parse_action
 from scenarios.drill.effects import Effects, Measurement
+from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.history import score_and_save
-from scenarios.drill.observations import BatchObservation, Change
+from scenarios.drill.log import ActionRecord, BatchResult, DrillLog
+from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.observer import RunObserver
+from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import plan_incident_drill
+from scenarios.drill.rubric import build_rubric
+from scenarios.drill.search import SearchResult
+from scenarios.records.outcome import AlertFired
 from scenarios.watch.messages import RecordLines
-from tests.scenarios.drill.test_scoring import CURE, log
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import Batch, BatchState, DrillView, Page, ServiceSetting
@@ -57,29 +62,47 @@ def batches(states: str) -> tuple[Batch, ...]:
 
 
 SETTINGS = tuple(
-    ServiceSetting(one.name, one.help, one.broken, one.values, one.is_live)
-    for one in CARD.settings
-    if not one.configures_failure
+    ServiceSetting(one.name, one.help, one.broken, one.values, one.is_live) for one in PLAN.ordered_settings(CARD)
 )
 PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10", 3)
+FIRING = AlertState(PAGED.name, is_firing=True, message=PAGED.message)
+# Two lines that show the root cause, and one that does not.
+LOST_LOCKS = seen("broken").entries(3, "lock lost")[:2]
+UNRELATED = seen("broken").entries(3, "all locks acquired")[0]
+PINS = {entry.reference: entry.line.text for entry in (*LOST_LOCKS, UNRELATED)}
 STARTING = DrillView(
-    objective=CARD.report.task, batches_max=24, hint_cost=4, settings=SETTINGS, root_causes=PLAN.choice_texts
+    service=describe_service(CARD, [seen("broken")]),
+    detail_question=build_rubric(CARD, PLAN.level).detail_question,
+    objective=CARD.report.task,
+    batches_max=24,
+    hint_cost=4,
+    settings=SETTINGS,
+    root_causes=PLAN.choice_texts,
 )
 QUIET = replace(STARTING, batches=batches("✓✓"), now_s=33.0, next_batch_in_s=7.0)
-PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, pages=(PAGED,))
-ACKNOWLEDGED = replace(
-    STARTING, batches=batches("✓✓✖"), now_s=52.0, next_batch_in_s=8.0, pages=(PAGED,), acknowledged_s=50.0
-)
+PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, pages=(PAGED,), alerts=(FIRING,))
+ACKNOWLEDGED = replace(PAGING, batches=batches("✓✓✖"), now_s=52.0, next_batch_in_s=8.0, acknowledged_s=50.0)
+INVESTIGATING = replace(ACKNOWLEDGED, severity=1, last_update="Investigating duplicate charges", update_age_s=1.0)
 MITIGATED = replace(
-    ACKNOWLEDGED,
+    INVESTIGATING,
     batches=batches("✓✓✖✖▸"),
     now_s=86.0,
     diagnosis_index=PLAN.choice_texts.index(PLAN.root_cause),
-    pinned=("history/w1",),
+    pins=PINS,
+    detail="w1",
+    update_age_s=35.0,
     summary="w1 paused while holding the lock",
-    changes=(Change(71.0, "trainee", "fencing=on (applied immediately)"),),
+    changes=(Change(20.0, "release", "ttl_ms=2000"), Change(71.0, "trainee", "fencing=on (applied immediately)")),
+    release_ids={"ttl_ms=2000": PLAN.release_id("ttl_ms")},
 )
-RECOVERED = replace(MITIGATED, batches=batches("✓✓✖✖✓✓"), now_s=124.0, next_batch_in_s=16.0, recovered=True)
+RECOVERED = replace(
+    MITIGATED,
+    batches=batches("✓✓✖✖✓✓"),
+    now_s=124.0,
+    next_batch_in_s=16.0,
+    recovered=True,
+    alerts=(replace(FIRING, is_firing=False, current=0.0),),
+)
 COMPARING = replace(RECOVERED, resolve_requested=True, is_comparing=True)
 LOST = replace(MITIGATED, failure="the run ended without a verdict")
 
@@ -89,21 +112,42 @@ _MEASURED = tuple(Measurement((name,), "FAIL" if count else "PASS", count, 1.0) 
 EFFECTS = Effects(1, CARD.slug, 7, Measurement((), "FAIL", 10, 1.0), _MEASURED, ("fencing=on",))
 
 
-@cache
-def debriefed() -> DrillView:
-    drill_log = log("..✖✖✓✓", *CURE)
-    drill_log = replace(
-        drill_log,
-        plan=replace(drill_log.plan, root_cause=PLAN.root_cause),
-        batches=tuple(replace(batch, number=number) for number, batch in enumerate(drill_log.batches, 1)),
-        alerts=tuple(replace(alert, name=PAGED.name, message=PAGED.message) for alert in drill_log.alerts),
-        actions=tuple(
-            replace(record, action=replace(record.action, argument=PLAN.root_cause))
-            if record.action.verb == "diagnose"
-            else record
-            for record in drill_log.actions
-        ),
+def finished_log() -> DrillLog:
+    """Build the log of a correct response with one irrelevant pin, one needless change and one hint."""
+    evidence = {LOST_LOCKS[0].line.file: tuple(entry.line.number for entry in LOST_LOCKS)}
+    results = tuple(
+        BatchResult(
+            batch.number,
+            batch.number >= PAGED.batch,
+            batch.began_s,
+            batch.began_s + 5,
+            "FAIL" if batch.violations else "PASS",
+            batch.violations,
+            CARD.variant_settings("broken") | ({"fencing": "on", "watchdog": "on"} if batch.number > 4 else {}),
+            "",
+            truth=GroundTruth(evidence, ("w1",), batch.violations) if batch.violations else GroundTruth(),
+        )
+        for batch in RECOVERED.batches
     )
+    actions = (
+        ActionRecord(50.0, DrillAction(Verb.ACKNOWLEDGE)),
+        ActionRecord(51.0, DrillAction(Verb.SEVERITY, "1")),
+        ActionRecord(52.0, DrillAction(Verb.UPDATE, MITIGATED.last_update)),
+        ActionRecord(55.0, DrillAction(Verb.HINT, CARD.drill.hints[0])),
+        *(ActionRecord(62.0, DrillAction(Verb.PIN, target), text) for target, text in PINS.items()),
+        ActionRecord(66.0, DrillAction(Verb.DIAGNOSE, PLAN.root_cause, root_cause_id=PLAN.root_cause_id)),
+        ActionRecord(68.0, DrillAction(Verb.DETAIL, "w1")),
+        ActionRecord(70.0, DrillAction(Verb.MITIGATE, "watchdog=on")),
+        ActionRecord(71.0, DrillAction(Verb.MITIGATE, "fencing=on")),
+    )
+    alerts = (AlertFired(PAGED.name, PAGED.at_s, 10, PAGED.message),)
+    rubric = build_rubric(CARD, PLAN.level, EFFECTS)
+    return DrillLog(replace(PLAN, releases=()), results, actions, alerts, 10, rules=2, rubric=rubric)
+
+
+@cache
+def debriefed(rules: int = 2) -> DrillView:
+    drill_log = replace(finished_log(), rules=rules)
     drill = replace(score_and_save(drill_log, CARD, None, blind=True), at_s=0.0)
     told = build_debrief(drill, CARD, EFFECTS)
     with_faults = tuple(replace(one, faults=("pause w1",)) if one.number >= 3 else one for one in told.batches)
@@ -115,6 +159,7 @@ MOMENTS = {
     "quiet": QUIET,
     "paging": PAGING,
     "taken": ACKNOWLEDGED,
+    "investigating": INVESTIGATING,
     "acted": MITIGATED,
     "recovered": RECOVERED,
     "measuring": COMPARING,
@@ -130,12 +175,21 @@ class FakeDrill:
         self.view = view
         self.on_change: Callable[[DrillView], None] = lambda view: None
         self.commands: list[str] = []
+        self.searches: list[str] = []
 
     async def run(self) -> None:
         self.commands.append("play")
 
     async def load_batch(self, batch: int) -> None:
         self.commands.append(f"read {batch}")
+
+    async def search(self, phrase: str) -> None:
+        result = SearchResult(phrase)
+        for batch in self.view.completed_batches:
+            result = result.with_batch(batch.number, batch.observation)
+        self.searches.append(phrase)
+        self.view = replace(self.view, search=result)
+        self.on_change(self.view)
 
     def execute(self, line: str) -> str:
         if not self.view.pages and line in ("ack", "hint", "resolve"):

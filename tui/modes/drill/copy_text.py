@@ -13,5 +13,5 @@ def selected_text(view: DrillView, ui: UiState) -> str:
     """Return the selected log line, or the root cause in the debrief."""
     if view.debrief is not None:
         return text_of(root_cause.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))
-    line = log.line(view, ui)
-    return f"{line.file} {line.text}" if line is not None else ""
+    entry = log.selected_entry(view, ui)
+    return f"{entry.reference} {entry.line.level} {entry.line.message}" if entry is not None else ""

@@ -6,11 +6,14 @@ each batch (one run of the service's workload).
 
 from __future__ import annotations
 
+from scenarios.catalog import command_argument
 from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import (
     build_timeline,
+    describe_comparability,
     describe_evidence,
-    describe_impact,
+    explain_parts,
+    explain_penalties,
     explain_wrong_diagnosis,
     last_note,
     list_injected_faults,
@@ -18,29 +21,29 @@ from scenarios.drill.debrief import (
 )
 from scenarios.drill.effects import Effects
 from scenarios.drill.history import SavedDrill
+from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.scoring import (
-    ACK_PART,
-    DIAGNOSIS_PART,
-    EVIDENCE_PART,
-    HINT_COST,
-    IMPACT_PART,
-    MAX_POINTS,
-    PART_NAMES,
-    RECOVERY_PART,
-    RECOVERY_TARGET_FACTOR,
-    BatchResult,
-    DrillLog,
-    format_violations,
-)
+from scenarios.drill.log import DrillLog
+from scenarios.drill.trends import batch_state
 from scenarios.spec.model import IncidentSpec
-from tui.modes.drill.view import BatchState, Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
+from tui.modes.drill.view import (
+    Debrief,
+    DebriefedBatch,
+    DebriefedDetail,
+    LostPoints,
+    Mitigation,
+    ScorePart,
+    SettingEffect,
+)
 
 # The letter for each action in the debrief timeline, which is also its key on the console.
 ACTION_LETTERS: dict[str, str] = {
     Verb.ACKNOWLEDGE: "a",
+    Verb.SEVERITY: "s",
+    Verb.UPDATE: "u",
     Verb.PIN: "e",
     Verb.DIAGNOSE: "d",
+    Verb.DETAIL: "t",
     Verb.NOTE: "w",
     Verb.MITIGATE: "m",
     Verb.RESTART: "r",
@@ -67,11 +70,6 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         )
         for effect in measure_effects(log)
     )
-    remediation = (
-        f"still needed for {format_violations(score.impact.violations)}; changing a setting does not undo past impact"
-        if score.impact.violations
-        else ""
-    )
     return Debrief(
         slug=spec.slug,
         title=spec.scenario.title,
@@ -79,9 +77,9 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         total=score.total,
         unscored_reason=score.unscored_reason,
         recovered=score.recovered,
-        parts=_score_parts(drill, spec),
+        parts=tuple(ScorePart(*part) for part in explain_parts(drill, spec)),
         batches=_batches(log),
-        events=tuple(build_timeline(log)),
+        events=tuple(build_timeline(log, spec.drill)),
         root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
         is_diagnosis_correct=score.is_diagnosis_correct,
@@ -90,15 +88,19 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         key_signal=" ".join(spec.drill.key_evidence.split()),
         mitigations=mitigations,
         lesson=" ".join(spec.drill.lesson.split()),
-        remediation=remediation,
-        action_items=spec.drill.fixing_actions,
+        remediation=_remediation(log, spec),
+        action_items=tuple(item.text for item in spec.drill.action_items) or spec.drill.fixing_actions,
         setting_effects=_effects_of_single_settings(log, measured),
         unmitigated_violations=measured.unmitigated.violations if measured is not None else 0,
         minimal_fix=measured.minimal_fix if measured is not None else (),
         measured_locally=measured is not None and measured.measured_locally,
         measurable=spec.slug != LAB,
         summary=last_note(log),
-        hint_penalty=HINT_COST * score.hints,
+        penalties=tuple(LostPoints(*penalty) for penalty in explain_penalties(drill)),
+        incomparable_reason=describe_comparability(drill),
+        pins=score.pins,
+        detail=_detail(drill),
+        command_argument=command_argument(spec.slug),
     )
 
 
@@ -119,32 +121,22 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
     )
 
 
-def _score_parts(drill: SavedDrill, spec: IncidentSpec) -> tuple[ScorePart, ...]:
-    """List the components of the score, each with its points and the reason for them."""
+def _remediation(log: DrillLog, spec: IncidentSpec) -> str:
+    """Describe the customer impact that remains to be made good, or return "" if there is none."""
+    meter = ImpactMeter.for_drill(log, spec.drill)
+    count = meter.count(log.valid_affected)
+    if not count or spec.slug == LAB:
+        return ""
+    return f"still needed: {meter.format(count)}; changing a setting does not undo past impact"
+
+
+def _detail(drill: SavedDrill) -> DebriefedDetail | None:
     score = drill.score
-    multiplier = drill.log.target_multiplier
-    recovery_target_s = RECOVERY_TARGET_FACTOR * spec.drill.target_recover_s * multiplier
-    reasons = {
-        IMPACT_PART: describe_impact(drill.log, score, spec.drill),
-        RECOVERY_PART: _format_time_and_target(score.times.recover_s, recovery_target_s)
-        if score.recovered
-        else "needs two consecutive clean batches",
-        DIAGNOSIS_PART: "correct"
-        if score.is_diagnosis_correct
-        else "incorrect"
-        if score.diagnosis
-        else "none submitted",
-        EVIDENCE_PART: "relevant log pinned" if score.parts[EVIDENCE_PART] else "no relevant log pinned",
-        ACK_PART: _format_time_and_target(score.times.acknowledge_s, spec.drill.target_detect_s * multiplier),
-    }
-    return tuple(
-        ScorePart(PART_NAMES[name], score.parts[name], max_points, reasons[name])
-        for name, max_points in MAX_POINTS.items()
+    if score.is_detail_correct is None:
+        return None
+    return DebriefedDetail(
+        drill.log.rubric.detail_question, score.detail, score.is_detail_correct, score.correct_details
     )
-
-
-def _format_time_and_target(elapsed_s: float | None, target_s: float) -> str:
-    return "never" if elapsed_s is None else f"{elapsed_s:.0f} s (target {target_s:.0f} s)"
 
 
 def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
@@ -169,10 +161,3 @@ def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
             )
         )
     return tuple(batches)
-
-
-def batch_state(result: BatchResult) -> BatchState:
-    """Classify a completed batch for display."""
-    if result.invalid:
-        return BatchState.UNSCORED
-    return BatchState.CLEAN if result.clean else BatchState.IMPACTED

@@ -12,11 +12,24 @@ TOPICS = {"drill": "Drill"}
 
 # The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
-    {"acknowledge": 0, "diagnose": 0, "mitigate": 0, "resolve": 0},
-    {"search": 1, "pin-line": 2, "restart-process": 6, "follow": 5, "previous-batch": 4, "hint": 1, "drill-command": 3},
+    {"acknowledge": 0, "severity": 3, "status-update": 2, "diagnose": 0, "mitigate": 0, "resolve": 0},
+    {
+        "service": 3,
+        "search": 1,
+        "pin-line": 2,
+        "list-pins": 5,
+        "restart-process": 6,
+        "follow": 5,
+        "previous-batch": 4,
+        "hint": 1,
+        "drill-command": 3,
+    },
     {
         "submit-dialog": 0,
         "select-root-cause": 3,
+        "select-severity": 1,
+        "unpin": 1,
+        "write-detail": 1,
         "previous-value": 1,
         "apply-and-stay": 1,
         "write-summary": 1,
@@ -26,9 +39,23 @@ _FOOTER_GROUPS = (
     GENERAL_KEYS,
 )
 # The footer label of enter in each dialog.
-ENTER_LABELS = {"diagnose": "Submit", "mitigate": "Apply", "hint": "Show hint", "resolve": "Resolve"}
+ENTER_LABELS = {
+    "diagnose": "Submit",
+    "mitigate": "Apply",
+    "hint": "Show hint",
+    "resolve": "Resolve",
+    "severity": "Set",
+    "service": "Close",
+    "pins": "Show in log",
+}
 # The scopes that only some dialogs have. In the others, these keys close the dialog and act on the console.
-_DIALOG_SCOPES = {"diagnose": {"rows", "diagnosis"}, "mitigate": {"rows", "mitigation"}}
+_DIALOG_SCOPES = {
+    "diagnose": {"rows", "diagnosis"},
+    "mitigate": {"rows", "mitigation"},
+    "severity": {"rows", "severity"},
+    "service": {"rows"},
+    "pins": {"rows", "pin-list"},
+}
 
 ACTIONS = (
     Action(
@@ -40,6 +67,36 @@ ACTIONS = (
         label="Ack",
         description="Acknowledge the page.",
         keywords="acknowledge the page",
+    ),
+    Action(
+        name="severity",
+        scope="console",
+        keys=("s",),
+        key_label="s",
+        group="drill",
+        label="Severity",
+        description="Set the incident's severity, from SEV1 (critical) to SEV3 (minor).",
+        keywords="set the severity",
+    ),
+    Action(
+        name="status-update",
+        scope="console",
+        keys=("u",),
+        key_label="u",
+        group="drill",
+        label="Update",
+        description="Post a status update. Only its timing is scored.",
+        keywords="post a status update",
+    ),
+    Action(
+        name="service",
+        scope="console",
+        keys=("o",),
+        key_label="o",
+        group="drill",
+        label="Overview",
+        description="Show the service overview: its components and their dependencies.",
+        keywords="show the service overview",
     ),
     Action(
         name="diagnose",
@@ -88,7 +145,7 @@ ACTIONS = (
         key_label="/",
         group="drill",
         label="Search",
-        description="Filter the log by text, such as an order ID or a key.",
+        description="Search the logs of all batches for text, such as an order ID, a request ID or a level.",
         keywords="search the log",
     ),
     Action(
@@ -98,8 +155,18 @@ ACTIONS = (
         key_label="e",
         group="drill",
         label="Pin",
-        description="Pin the log file of the selected line as evidence.",
+        description="Pin the selected log line as evidence, or unpin it. Pin a few lines that show the incident.",
         keywords="pin evidence",
+    ),
+    Action(
+        name="list-pins",
+        scope="console",
+        keys=("p",),
+        key_label="p",
+        group="drill",
+        label="Pins",
+        description="List the pinned lines.",
+        keywords="list the pinned evidence",
     ),
     Action(
         name="restart-process",
@@ -160,7 +227,7 @@ ACTIONS = (
         group="drill",
         label="Cmd",
         description=(
-            "Type a drill command: ack, status, ps, log, find, pin, diagnose, mitigate, resolve. "
+            "Type a drill command: ack, severity, update, log, find, pin, diagnose, detail, mitigate, resolve. "
             "Press tab to complete a command, or ↑ for command history."
         ),
         keywords="type a drill command",
@@ -218,6 +285,33 @@ ACTIONS = (
         group="drill",
         label="Summary",
         description="Write a one-sentence summary for the post-mortem.",
+    ),
+    Action(
+        name="write-detail",
+        scope="diagnosis",
+        keys=("t",),
+        key_label="t",
+        group="drill",
+        label="Detail",
+        description="Type the answer to the question that completes the diagnosis (levels 2 and 3).",
+    ),
+    Action(
+        name="select-severity",
+        scope="severity",
+        keys=("1", "2", "3"),
+        key_label="1–3",
+        group="drill",
+        label="Select",
+        description="Select this severity, then press enter to set it.",
+    ),
+    Action(
+        name="unpin",
+        scope="pin-list",
+        keys=("e",),
+        key_label="e",
+        group="drill",
+        label="Unpin",
+        description="Remove the selected pin.",
     ),
     Action(
         name="close-dialog",

@@ -21,14 +21,21 @@ LEGENDS: dict[str, Legend] = {
     CONSOLE_SCREEN: {
         "Batches": _DRILL_BATCHES,
         "Console": [
-            Symbol("▲ ✓", "bad", "alert firing, alert resolved"),
+            Symbol("▲ ✓", "bad", "alert firing, alert cleared"),
             Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
+            Symbol("▁▄█", "accent", "metric over time; the numbers above it are batches"),
+            Symbol("─", "axis", "baseline in a tall chart"),
+            Symbol("★", "accent", "pinned log line"),
             Symbol("·", "dim", "no events of this type in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),
         ],
     },
     "debrief": {
         "Batches": _DRILL_BATCHES,
-        "Debrief": [Symbol("▒▒", "warn", "fault active"), Symbol("●", "accent", "mitigation that you applied")],
+        "Debrief": [
+            Symbol("▒▒", "warn", "fault active"),
+            Symbol("●", "accent", "mitigation that you applied"),
+            Symbol("✓ ✗", "good", "relevant pin, irrelevant pin"),
+        ],
     },
 }

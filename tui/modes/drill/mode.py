@@ -33,6 +33,8 @@ class DrillMode(Mode["DrillController"]):
         "log": "tui.modes.drill.panes.log",
         "batch_metrics": "tui.modes.drill.panes.metrics",
         "mitigations": "tui.modes.drill.panes.mitigations",
+        "pins": "tui.modes.drill.panes.pins",
+        "service": "tui.modes.drill.panes.service",
         "processes": "tui.modes.drill.panes.processes",
         "root_cause": "tui.modes.drill.panes.root_cause",
         "score": "tui.modes.drill.panes.score",

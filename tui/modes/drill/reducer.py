@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.view import DrillView
 from tui.state import UiState
 
 
@@ -22,17 +22,21 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
         state = DrillState()
     known = {batch.number for batch in drill.batches}
-    batch_running = any(batch.state == BatchState.RUNNING for batch in drill.batches)
     is_disabled = {  # by action name in `keys.ACTIONS`
         "acknowledge": not drill.pages or drill.acknowledged_s is not None,
         "resolve": not drill.pages or drill.is_comparing,
-        "hint": not drill.pages or drill.is_comparing,
+        "hint": not drill.pages or not drill.has_hints or drill.is_comparing,
+        "severity": not drill.pages or drill.is_comparing,
+        "status-update": not drill.pages or drill.is_comparing,
+        "write-detail": not drill.detail_question,
+        "list-pins": not drill.pins,
+        "unpin": not drill.pins,
         "diagnose": not drill.root_causes or drill.is_comparing,
         "mitigate": not drill.settings or drill.is_comparing,
         "search": not known,
         "pin-line": not known,
         "follow": not known,
-        "restart-process": not batch_running,
+        "restart-process": not drill.is_batch_running,
         "previous-batch": len(known) < 2,
         "post-mortem": drill.debrief is None,
     }
@@ -48,5 +52,5 @@ def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
     """Clear the selected row when another pane is focused or the search text is edited."""
     is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.kind == "/"
     if ui.pane != before.pane or (is_searching and ui.prompt is not before.prompt):
-        return ui.changed(DrillState, log_index=-1, selected_name="")
+        return ui.changed(DrillState, selected_line="", selected_name="")
     return ui

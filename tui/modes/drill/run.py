@@ -20,20 +20,25 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.drill.actions import Verb, parse_action
+from scenarios.drill.alerting import list_alerts
 from scenarios.drill.attach import serve_drill
 from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.effects import load_effects
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
-from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, score_and_save
+from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, save, score_and_save
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.postmortem import render_postmortem
 from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
+from scenarios.drill.search import SearchResult, archive_logs
 from scenarios.drill.session import DrillSession
+from scenarios.drill.targets import target_times
+from scenarios.drill.trends import batch_state
 from scenarios.run.runner import choose_seed
 from scenarios.spec.model import IncidentSpec
-from tui.modes.drill.debrief import batch_state, build_debrief
+from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
 from tui.modes.incidents.time_scale import measure_uncapped_scale
 
@@ -83,6 +88,10 @@ class DrillRun:
         self._plan = self._new_plan()
         self._session = self._new_session()
         self._began_s = time.monotonic()
+        self._archive = archive_logs(self._session)
+        self._search_lock = asyncio.Lock()
+        self._search_phrase = ""  # the latest that was requested
+        self._search_result = SearchResult()
         self._older_batch: Batch | None = None
         self._failure = ""
         self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
@@ -124,6 +133,8 @@ class DrillRun:
         self._task = asyncio.current_task()
         self._ended.clear()
         self._session = self._new_session()
+        self._archive = archive_logs(self._session)
+        self._search_result = SearchResult()
         self._began_s = time.monotonic()
         self.view = NO_DRILL
         options = self._options
@@ -132,7 +143,13 @@ class DrillRun:
                 await asyncio.to_thread(self._session.resume, options.checkpoint)
                 self._began_s -= options.checkpoint.log.duration_s
             with checkpointing(
-                options.history_dir, self._session, options.spec, blind=options.blind, resumed=options.checkpoint
+                options.history_dir,
+                self._session,
+                options.spec,
+                blind=options.blind,
+                resumed=options.checkpoint,
+                trainee=options.trainee,
+                result_file=options.result_file,
             ) as self._checkpoint_file:
                 async with serve_drill(self._session, options.spec, self._plan) as server:
                     log = await self._run_session()
@@ -142,8 +159,11 @@ class DrillRun:
             self._checkpoint_file = None
         else:
             self.last_saved = await asyncio.to_thread(
-                score_and_save, log, options.spec, options.history_dir, blind=options.blind
+                score_and_save, log, options.spec, None, blind=options.blind, trainee=options.trainee
             )
+            options.on_finished(self.last_saved)  # first, so that a full state disk does not lose the result
+            if options.history_dir is not None:
+                await asyncio.to_thread(save, options.history_dir, self.last_saved)
             self.view = replace(
                 self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last_saved)
             )
@@ -202,12 +222,20 @@ class DrillRun:
         return explain_line(text, self._options.spec, self._plan)
 
     async def load_batch(self, batch: int) -> None:
-        """Load the log of an older batch from its files."""
+        """Load the log of an older batch."""
         result = next((result for result in reversed(self._session.batches) if result.number == batch), None)
         if result is not None:
-            observation = await asyncio.to_thread(self._session.load_observation, result)
+            observation = await asyncio.to_thread(self._archive.read, result)
             self._older_batch = replace(_batch_view(result), observation=observation)
             self._update_view()
+
+    async def search(self, phrase: str) -> None:
+        """Search the completed batches in a thread. A search that a newer one supersedes while it waits is skipped."""
+        self._search_phrase = phrase
+        async with self._search_lock:
+            if phrase == self._search_phrase:
+                self._search_result = await asyncio.to_thread(self._archive.search, [*self._session.batches], phrase)
+                self._update_view()
 
     def write_post_mortem(self) -> str:
         """Write the post-mortem to the current directory and return the file name.
@@ -235,7 +263,12 @@ class DrillRun:
         now_s = time.monotonic() - self._began_s
         interval_s = LEVELS[self._plan.level].batch_interval_s * self._options.scale
         last_arguments = {record.action.verb: record.action.argument for record in session.actions}
-        changeable = (setting for setting in spec.settings if not setting.configures_failure)
+        batches = self._batches()
+        changes = session.changes
+        log = session.log()
+        page_s = session.alerts[0].at_s if session.alerts else session.now_s
+        updated_s = session.updates[-1].at_s if session.updates else page_s
+        hints_used = sum(record.action.verb == Verb.HINT for record in session.actions)
         affected = [batch for batch in session.batches if batch.affected and not batch.invalid]
         return DrillView(
             objective=spec.report.task,
@@ -244,11 +277,15 @@ class DrillRun:
             batches_max=len(self._plan.batches),
             now_s=now_s,
             next_batch_in_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
-            batches=self._batches(),
+            batches=batches,
+            service=describe_service(spec, (batch.observation for batch in batches)),
+            search=self._search_result,
             older_batch=self._older_batch,
             pages=tuple(
                 Page(alert.at_s, alert.name, alert.message, self._batch_at(alert.at_s)) for alert in session.alerts
             ),
+            alerts=list_alerts(session.alerts, session.alert_states, session.batches),
+            has_hints=hints_used < len(spec.drill.hints),
             hints=self._hints(),
             hint_cost=HINT_COST,
             is_held=session.is_held,
@@ -259,15 +296,22 @@ class DrillRun:
                 ServiceSetting(
                     setting.name, setting.help, session.settings[setting.name], setting.values, setting.is_live
                 )
-                for setting in changeable
+                for setting in self._plan.ordered_settings(spec)
             ),
             root_causes=self._plan.choice_texts,
             diagnosis_index=self._diagnosis_index(),
             summary=last_arguments.get(Verb.NOTE, ""),
-            pinned=tuple(
-                dict.fromkeys(action.action.argument for action in session.actions if action.action.verb == Verb.PIN)
-            ),
-            changes=session.changes,
+            detail_question=session.detail_question,
+            detail=session.detail,
+            pins=session.pins,
+            severity=session.severity,
+            last_update=last_arguments.get(Verb.UPDATE, ""),
+            update_age_s=log.elapsed_s(updated_s, session.now_s),
+            update_interval_s=target_times(log).update_interval_s,
+            changes=changes,
+            release_ids={
+                change.text: self._plan.release_id(change.text) for change in changes if change.author == "release"
+            },
             recovered=recovered_since(affected) is not None,
             resolve_requested=session.resolve_requested,
             needs_comparison=session.needs_comparison,

@@ -25,14 +25,17 @@ from tui.widgets.drawing.spans import width_of
 
 TITLES = {
     "alerts": "ALERTS",
-    "batch_metrics": "METRICS  per batch",
+    "batch_metrics": "METRICS",
     "log": "LOG",
     "changes": "CHANGES",
     "processes": "PROCESSES",
 }
-ALERTS_HEIGHT = 7
+# Panes of a wide terminal that cannot be focused, with the key that opens each as a dialog.
+SIDE_PANES = {"pins": "p", "service": "o"}
+ALERTS_HEIGHT = 6
+ALERTS_HEIGHT_WIDE = 9
 ALERTS_HEIGHT_SMALL = 5
-HINT_LINES_MAX = 2
+EXTRA_LINES_MAX = 2
 DIALOG_PANE = "console_dialog"
 
 
@@ -52,9 +55,11 @@ class ConsoleScreen(ModeScreen):
         with Horizontal(id="above"):
             yield self.framed("alerts")
             yield self.framed("changes")
+            yield self.framed("pins")
         with Horizontal(id="middle"):
             yield self.framed("batch_metrics")
             yield self.framed("processes")
+            yield self.framed("service")
         yield self.framed(DIALOG_PANE)
         yield self.framed("log")
 
@@ -77,7 +82,17 @@ class ConsoleScreen(ModeScreen):
             self._older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
         )
         self._escape_hint = f"batch {view.batches[-1].number}" if escape_leaves_batch else ""
-        return super().repaint(view, ui, position)
+        changed = super().repaint(view, ui, position)
+        if self.has_class("-wide") and not self.single:
+            changed += sum(self._paint_side_pane(name, view, ui) for name in SIDE_PANES)
+        return changed
+
+    def _paint_side_pane(self, name: str, view: View, ui: UiState) -> int:
+        widget = self._find_widget(name)
+        rows = self._painter.rows(name, view, ui, widget.cells, widget.lines_free)
+        return widget.show(
+            rows, ((DIALOG_TITLES[name], "heading"),), ((f"{SIDE_PANES[name]} ", "key"), ("open", "dim"))
+        )
 
     def title_suffix(self, pane: str, view: View, room: int) -> Row:
         """Label the log and process panes when they show an older batch, to explain why they do not update."""
@@ -97,21 +112,21 @@ class ConsoleScreen(ModeScreen):
         return ("log",) if chosen == "alerts" else ("alerts",)
 
     def item_count(self, view: View) -> int:
-        """Return the number of extra lines that the ALERTS pane needs to show hints above the alert."""
+        """Return the number of extra lines that the ALERTS pane needs for hints and for further alerts."""
         assert isinstance(view, DrillView)
-        return min(len(view.hints), HINT_LINES_MAX)
+        return min(len(view.hints) + max(0, len(view.alerts) - 2), EXTRA_LINES_MAX)
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
         """Set the heights of the ALERTS pane and of the row that contains it.
 
-        `nodes` is the number of extra lines for hints. `stacked` is true if a small terminal shows two panes at once.
+        `nodes` is the number of extra lines. `stacked` is true if a small terminal shows two panes at once.
         """
         small = ALERTS_HEIGHT_SMALL + nodes
         above = self.query_one("#above").styles
         page = self.query_one("#alerts").styles
         with_changes = self.query_one("#changes").has_class("-chosen")
         if not self.single:
-            above.height = ALERTS_HEIGHT
+            above.height = ALERTS_HEIGHT_WIDE if self.has_class("-wide") else ALERTS_HEIGHT + nodes
             page.height = "1fr"
         else:
             above.height = small if stacked and not with_changes else "1fr"

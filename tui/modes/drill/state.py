@@ -8,7 +8,7 @@ from tui.state import ModeState
 
 CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it
 
-Dialog = Literal["diagnose", "mitigate", "hint", "resolve"]
+Dialog = Literal["diagnose", "mitigate", "hint", "resolve", "severity", "service", "pins"]
 
 
 class DrillState(ModeState, frozen=True):
@@ -18,7 +18,8 @@ class DrillState(ModeState, frozen=True):
         dialog: The open dialog; "" for none.
         dialog_index: The selected line of the dialog.
         dialog_value: In the mitigate dialog, the selected value of the setting on that line.
-        log_index: The selected log line; -1 for the newest.
+        selected_line: The reference of the selected log line, such as `4:ledger/payd:12`; "" for the newest line.
+        searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.
         selected_name: The selected metric, process or change log entry.
         batch: The number of the displayed batch (one run of the workload); 0 for the newest.
         process_filter: The process by which the log is filtered.
@@ -29,7 +30,8 @@ class DrillState(ModeState, frozen=True):
     dialog: Dialog | Literal[""] = ""
     dialog_index: int = 0
     dialog_value: str = ""
-    log_index: int = -1
+    selected_line: str = ""
+    searches_all_batches: bool = False
     selected_name: str = ""
     batch: int = 0
     process_filter: str = ""

@@ -5,29 +5,26 @@ Before the debrief, a view must not reveal the incident's name, title or faults.
 
 from __future__ import annotations
 
-from enum import StrEnum
-
 import msgspec
 
-from scenarios.drill.observations import BatchObservation, Change
+from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.rating import Rating
+from scenarios.drill.score import AssessedPin
+from scenarios.drill.search import SearchResult
+from scenarios.drill.trends import BatchState as BatchState
+from scenarios.drill.trends import ObservedBatch
+from scenarios.spec.drill import ServiceOverview
 from tui.state import ModeView
 
 # The panes of the console, in tab order.
 PANES = ("alerts", "batch_metrics", "log", "changes", "processes")
+ALERTS_PANE = 1 + PANES.index("alerts")
+METRICS_PANE = 1 + PANES.index("batch_metrics")
 LOG_PANE = 1 + PANES.index("log")
 CHANGES_PANE = 1 + PANES.index("changes")
 PROCESSES_PANE = 1 + PANES.index("processes")
 DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
-
-
-class BatchState(StrEnum):
-    """The state of a batch. An impacted batch had violations or served too few requests."""
-
-    RUNNING = "running"
-    CLEAN = "clean"
-    IMPACTED = "impacted"
-    UNSCORED = "unscored"  # it has no valid result, usually because the host was overloaded
+UPDATE_DUE_SHARE = 2 / 3  # of the update interval
 
 
 class Batch(msgspec.Struct, frozen=True):
@@ -90,8 +87,15 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
     served: float = 1.0
 
 
+class LostPoints(msgspec.Struct, frozen=True):
+    """A deduction from the score. `points` is positive."""
+
+    points: float
+    reason: str
+
+
 class ScorePart(msgspec.Struct, frozen=True):
-    """One component of the score: `points` out of `max_points`, and the reason."""
+    """One component of the score: `points` out of `max_points`, and the reason, which explains any lost points."""
 
     name: str
     points: float
@@ -124,6 +128,15 @@ class SettingEffect(msgspec.Struct, frozen=True):
     served_note: str = ""
 
 
+class DebriefedDetail(msgspec.Struct, frozen=True):
+    """The detail question, the trainee's answer ("" for none) and the accepted answers."""
+
+    question: str
+    answer: str
+    is_correct: bool
+    accepted: tuple[str, ...]
+
+
 class Debrief(msgspec.Struct, frozen=True):
     """The result of a completed drill.
 
@@ -135,7 +148,7 @@ class Debrief(msgspec.Struct, frozen=True):
         root_cause: The actual root cause.
         ruled_out_by: The evidence against the submitted diagnosis.
         key_signal: The observation that identifies the root cause.
-        evidence: A description of the log files that the trainee pinned, and of those that show the root cause.
+        evidence: A description of what the trainee pinned, and of what shows the root cause.
         remediation: Outstanding customer remediation.
         action_items: The action items for the post-mortem.
         setting_effects: The measured effect of each setting on its own.
@@ -145,7 +158,11 @@ class Debrief(msgspec.Struct, frozen=True):
         measurable: Whether the effects can be measured. False for the drill on the Raft lab, where the right
             mitigation depends on the fault.
         summary: The trainee's summary.
-        hint_penalty: The points deducted for hints.
+        penalties: The deductions from the sum of the parts, such as those for hints and needless changes.
+        incomparable_reason: Why the score cannot be compared with those of other trainees; "" if it can.
+        pins: The trainee's pins, each with its relevance. Empty under scoring rules 1.
+        detail: The trainee's answer to the detail question; None if no detail was scored.
+        command_argument: The slug or path that names the incident on the command line.
         warnings: Why a file of measured effects could not be used.
     """
 
@@ -174,7 +191,11 @@ class Debrief(msgspec.Struct, frozen=True):
     measured_locally: bool = False
     measurable: bool = True
     summary: str = ""
-    hint_penalty: int = 0
+    penalties: tuple[LostPoints, ...] = ()
+    incomparable_reason: str = ""
+    pins: tuple[AssessedPin, ...] = ()
+    detail: DebriefedDetail | None = None
+    command_argument: str = ""
     warnings: tuple[str, ...] = ()
 
 
@@ -187,14 +208,23 @@ class DrillView(ModeView, frozen=True):
         batch_interval_s: Interval between batch starts.
         next_batch_in_s: Time until the next batch, while none is running.
         older_batch: The older batch whose log has been loaded.
-        pages: The alerts, oldest first.
+        pages: The pages, oldest first.
+        alerts: The present state of each alert that has paged.
+        has_hints: Whether the trainee can request another hint.
         hint_cost: Points deducted for each hint.
         is_held: Whether the instructor is holding the next batch.
         acknowledged_s: When the page was acknowledged.
         settings: The settings that the trainee can change.
         root_causes: The candidate root causes.
         summary: The trainee's summary.
-        pinned: The log files pinned as evidence.
+        detail_question: The question that completes the diagnosis; "" if the drill asks none.
+        detail: The trainee's answer to it.
+        pins: The pinned lines by reference, with their text, and the pinned files with "".
+        last_update: The text of the latest status update.
+        update_age_s: The time since that update, or since the first page, on the scoring clock.
+        update_interval_s: The longest time without a status update that earns full points.
+        search: The latest search of the completed batches.
+        release_ids: The id of each release, by the text of its change.
         changes: The service's change log: releases and the trainee's own changes.
         resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
         needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.
@@ -203,6 +233,7 @@ class DrillView(ModeView, frozen=True):
     """
 
     objective: str = ""
+    service: ServiceOverview = ServiceOverview(name="Service")
     level: int = 2
     batch_interval_s: float = 20.0
     batches_max: int = 0
@@ -211,6 +242,8 @@ class DrillView(ModeView, frozen=True):
     batches: tuple[Batch, ...] = ()
     older_batch: Batch | None = None
     pages: tuple[Page, ...] = ()
+    alerts: tuple[AlertState, ...] = ()
+    has_hints: bool = True
     hints: tuple[Hint, ...] = ()  # oldest first
     hint_cost: int = 0
     is_held: bool = False
@@ -219,7 +252,15 @@ class DrillView(ModeView, frozen=True):
     root_causes: tuple[str, ...] = ()
     diagnosis_index: int | None = None  # the index in `root_causes` of the last diagnosis
     summary: str = ""
-    pinned: tuple[str, ...] = ()
+    detail_question: str = ""
+    detail: str = ""
+    pins: dict[str, str] = {}
+    severity: int | None = None
+    last_update: str = ""
+    update_age_s: float = 0.0
+    update_interval_s: float = 180.0
+    search: SearchResult = SearchResult()
+    release_ids: dict[str, str] = {}
     changes: tuple[Change, ...] = ()
     recovered: bool = False
     resolve_requested: bool = False
@@ -243,6 +284,20 @@ class DrillView(ModeView, frozen=True):
         """The completed batches."""
         return tuple(batch for batch in self.batches if batch.state != BatchState.RUNNING)
 
+    @property
+    def observed_batches(self) -> list[ObservedBatch]:
+        """The batches, in the form from which trends are computed."""
+        return [ObservedBatch(batch.number, batch.state, batch.observation) for batch in self.batches]
+
+    @property
+    def is_batch_running(self) -> bool:
+        return bool(self.batches) and self.batches[-1].state == BatchState.RUNNING
+
+    @property
+    def is_update_due(self) -> bool:
+        """Whether the next status update is close to being late. None is expected after recovery."""
+        return bool(self.pages) and not self.recovered and self.update_age_s > UPDATE_DUE_SHARE * self.update_interval_s
+
     def shown_batch(self, number: int) -> Batch | None:
         """Return a batch by number. For 0, return the newest batch that has log lines, else the newest batch."""
         if number and self.older_batch is not None and self.older_batch.number == number:
@@ -254,7 +309,8 @@ class DrillView(ModeView, frozen=True):
 
     def urgent_parts(self) -> tuple[object, ...]:
         """Return the parts whose changes are painted immediately, even with reduced motion."""
-        return len(self.batches), self.pages, self.acknowledged_s, self.changes, self.debrief
+        responses = self.acknowledged_s, self.severity, self.last_update, self.pins, self.detail, self.changes
+        return len(self.batches), self.pages, responses, self.search, self.debrief
 
 
 NO_DRILL = DrillView()

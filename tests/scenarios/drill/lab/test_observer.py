@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.events import ProcessChanged, Verdict
+from msgspec.structs import replace
+
+from cluster.core.types import MS, SECOND
+from cluster.telemetry.events import OpsCounted, ProcessChanged, Verdict
 from cluster.telemetry.fold import fold_all
 from scenarios.drill.lab.observer import LabObserver
 from tests.tui.sample_views import healthy
@@ -42,3 +45,28 @@ def test_suspicion_reads_the_same_whether_it_is_right_or_wrong():
     )
     assert fold_all(alive, [suspicion]).log[-1].text != fold_all(dead, [suspicion]).log[-1].text
     assert observed(alive, [suspicion]) == observed(dead, [suspicion]) != []
+
+
+def test_lines_are_numbered_per_file_and_have_levels():
+    view = healthy()
+    observer = LabObserver()
+    observer.begin(view)
+    observer.update(fold_all(view, [change(view, "down"), change(view, "up", 4343, 99)]))
+    observer.write("crew", "fault repaired", view.now_us)
+    lines = [(line.origin, line.number, line.level) for line in observer.snapshot().lines]
+    assert lines == [("kv[n2]", 1, "ERROR"), ("kv[n2]", 2, "INFO"), ("crew", 1, "INFO")]
+
+
+def test_signals_come_from_the_totals_of_the_clients():
+    start = healthy()
+
+    def after(seconds, ok, failed):
+        at_us = start.now_us + seconds * SECOND
+        return replace(start, now_us=at_us, ops=OpsCounted(at_us, ok + failed, ok, failed, 0, MS, 40 * MS, 30))
+
+    observer = LabObserver()
+    observer.begin(after(0, 100, 0))
+    observer.update(after(1, 130, 0))
+    observer.update(after(2, 130, 10))
+    signals = [(signal.value, signal.samples) for signal in observer.snapshot().signals]
+    assert signals == [(20, (30, 10)), (25, (0, 100)), (40, (40, None))]

@@ -54,6 +54,10 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
         position = next(i for i, setting in enumerate(app.store.get(DrillView).settings) if setting.name == "fencing")
         await pilot.press(*["down"] * position, "right", "enter")
         await pilot.press("d", "abcdefgh"[app.store.get(DrillView).root_causes.index(CARD.drill.right)], "enter")
+        await pilot.press(*"w1", "enter", "slash", *"charged", "enter")
+        await until(lambda view: view.search.phrase == "charged")
+        assert all(app.store.get(DrillView).search.counts[number] for number in (1, 2))
+        await pilot.press("escape")
         await until(lambda view: view.recovered)
         assert CARD.slug not in "".join(
             text_of(app, pane) for pane in ("title", "pulse", "alerts", "changes", "log", "narrator", "status")

@@ -11,11 +11,13 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.view import EMPTY
-from scenarios.drill.observations import Change
+from scenarios.drill.observations import Change, LogEntry
 from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
 from tests.tui.drill_views import (
     ACKNOWLEDGED,
+    INVESTIGATING,
     LOST,
+    LOST_LOCKS,
     MITIGATED,
     PAGING,
     PLAN,
@@ -61,6 +63,14 @@ class Driver:
     @property
     def state(self) -> DrillState:
         return self.ui.of(DrillState)
+
+    @property
+    def entries(self) -> tuple[LogEntry, ...]:
+        return log.entries(self.store.get(DrillView), self.ui)
+
+    @property
+    def selected(self) -> LogEntry:
+        return self.entries[log.selected_index(self.entries, self.ui)]
 
     # ---- Dashboard protocol
 
@@ -134,7 +144,7 @@ def test_letter_selects_diagnosis_and_enter_submits_it() -> None:
     assert (driver.state.dialog, driver.state.dialog_index) == ("diagnose", 2)
     driver.press("down", "enter")
     assert driver.drill.commands == ["diagnose D"]
-    assert driver.notices == ["diagnosis submitted; you can change it at any time"]
+    assert driver.notices == ["diagnosis submitted"]
     assert (driver.ui.screen, driver.state.dialog, driver.ui.pane) == (CONSOLE_SCREEN, "", 1)
 
 
@@ -243,27 +253,83 @@ def test_summary_is_entered_from_diagnosis_dialog() -> None:
 def test_log_filters_while_typing_and_enter_follows_order() -> None:
     driver = Driver(ACKNOWLEDGED)
     driver.press("slash", *"order-1003")
-    found = log.lines(driver.store.get(DrillView), driver.ui)
-    assert found
-    assert all("order-1003" in line.text for line in found)
+    assert driver.entries
+    assert all("order-1003" in entry.line.text for entry in driver.entries)
     driver.press("enter", "escape")
     assert (driver.ui.filter, driver.ui.pane) == ("", LOG_PANE)
-    index = next(
-        i for i, line in enumerate(log.lines(driver.store.get(DrillView), driver.ui)) if "order-1005" in line.text
-    )
-    driver.store.dispatch(r.StateChanged(replace(driver.state, log_index=index)))
+    entry = next(entry for entry in driver.entries if "order-1005" in entry.line.text)
+    driver.store.dispatch(r.StateChanged(replace(driver.state, selected_line=entry.reference)))
     driver.press("enter")
-    assert driver.ui.filter == "order-1005"
+    assert (driver.ui.filter, driver.selected) == ("order-1005", entry)
 
 
-def test_pin_key_pins_file_of_selected_line() -> None:
+def test_search_covers_batches_whose_logs_are_not_in_the_view() -> None:
+    driver = Driver(MITIGATED)
+    driver.press("slash", *"order-1003", "enter")
+    trimmed = tuple(replace(batch, observation=replace(batch.observation, lines=())) for batch in MITIGATED.batches[:3])
+    driver.drill.on_change(replace(driver.drill.view, batches=(*trimmed, *MITIGATED.batches[3:])))
+    assert {entry.batch for entry in driver.entries} == {1, 2, 3, 4, 5}
+    assert len({entry.reference for entry in driver.entries}) == len(driver.entries)
+    driver.press("left")
+    assert {entry.batch for entry in driver.entries} == {4}
+
+
+def test_search_is_repeated_when_a_batch_completes_and_keeps_the_selection() -> None:
+    driver = Driver(ACKNOWLEDGED)
+    driver.press("slash", *"lost", "enter", "up", "up")
+    selected = driver.selected
+    assert driver.drill.searches == ["l", "lo", "los", "lost"]
+    driver.drill.view = MITIGATED
+    driver.drill.on_change(MITIGATED)
+    assert (driver.drill.searches[4:], driver.selected) == (["lost"], selected)
+
+
+def test_pin_key_pins_and_unpins_the_selected_line() -> None:
     driver = Driver(ACKNOWLEDGED)
     driver.press("e")
     assert (driver.drill.commands, driver.ui.pane) == ([], LOG_PANE)
-    driver.press("up", "up", "e")
-    line = log.line(driver.store.get(DrillView), driver.ui)
-    assert line is not None
-    assert driver.drill.commands == [f"pin {line.file}"]
+    driver.press("e")
+    reference = driver.selected.reference
+    driver.drill.on_change(replace(MITIGATED, pins={reference: ""}))
+    driver.press("e")
+    assert driver.drill.commands == [f"pin {reference}", f"unpin {reference}"]
+
+
+def test_pin_list_unpins_and_leads_to_the_line() -> None:
+    driver = Driver(MITIGATED)
+    driver.press("p", "e", "down", "enter")
+    assert driver.drill.commands == [f"unpin {LOST_LOCKS[0].reference}"]
+    assert (driver.state.dialog, driver.ui.pane, driver.selected.line) == ("", LOG_PANE, LOST_LOCKS[1].line)
+    empty = Driver(ACKNOWLEDGED)
+    empty.press("p", "e", "enter")
+    assert (empty.drill.commands, empty.state.dialog) == ([], "")
+
+
+def test_severity_and_update_need_a_page() -> None:
+    driver = Driver(QUIET)
+    driver.press("s", "u")
+    assert (driver.state.dialog, driver.ui.prompt, len(driver.notices)) == ("", None, 2)
+    driver = Driver(ACKNOWLEDGED)
+    driver.press("s", "2", "enter", "u", *"[b]x", "enter", "u", "enter")
+    assert driver.drill.commands == ["severity 2", "update [b]x"]
+
+
+def test_detail_is_requested_after_the_diagnosis_only_if_the_drill_asks_for_one() -> None:
+    driver = Driver(INVESTIGATING)
+    driver.press("d", "enter")
+    assert driver.ui.prompt is not None
+    assert driver.ui.prompt.preview[0].text == INVESTIGATING.detail_question
+    driver.press(*"w2", "enter", "d", "t", *"w1", "enter")
+    assert driver.drill.commands == ["diagnose A", "detail w2", "detail w1"]
+    assert Driver(replace(INVESTIGATING, detail_question="")).press("d", "enter").prompt is None
+
+
+def test_event_that_the_newest_batch_lacks_leads_to_the_last_batch_with_it() -> None:
+    driver = Driver(RECOVERED)
+    driver.press("tab")
+    driver.store.dispatch(r.StateChanged(replace(driver.state, selected_name="w1 request ok")))
+    driver.press("enter")
+    assert {entry.batch for entry in driver.entries} == {4}
 
 
 def test_follow_needs_selected_line() -> None:
@@ -275,9 +341,9 @@ def test_follow_needs_selected_line() -> None:
 def test_home_and_end_select_first_and_last_line() -> None:
     driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "home")
-    assert log.selected_index(driver.store.get(DrillView), driver.ui) == 0
+    assert driver.selected == driver.entries[0]
     driver.press("down", "end")
-    assert (driver.state.log_index, driver.state.batch) == (-1, 0), "it follows what is still written"
+    assert (driver.state.selected_line, driver.state.batch) == ("", 0), "it follows what is still written"
     assert Driver(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
 
 
@@ -286,7 +352,7 @@ def test_enter_on_process_filters_log() -> None:
     driver.store.set_ui_fields(pane=PROCESSES_PANE)
     driver.press("down", "enter")
     assert driver.state.process_filter
-    assert {line.process for line in log.lines(driver.store.get(DrillView), driver.ui)} <= {driver.state.process_filter}
+    assert {entry.line.process for entry in driver.entries} <= {driver.state.process_filter}
 
 
 def test_restart_needs_selected_process() -> None:
@@ -320,8 +386,7 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
 
 
 def test_scrolling_stops_at_end_of_text() -> None:
-    often = tuple(replace(ACKNOWLEDGED.pages[0], at_s=44.0 + k) for k in range(9))
-    for driver in (Driver(replace(ACKNOWLEDGED, pages=often)), Driver(debriefed())):
+    for driver in (Driver(replace(ACKNOWLEDGED, alerts=ACKNOWLEDGED.alerts * 9)), Driver(debriefed())):
         driver.press("end")
         last = driver.ui.scroll
         assert last > 0
@@ -349,7 +414,7 @@ def test_older_changes_and_alerts_are_reachable() -> None:
     driver = Driver(
         replace(
             MITIGATED,
-            pages=MITIGATED.pages * 4,
+            alerts=MITIGATED.alerts * 6,
             changes=tuple(Change(float(k), "you", f"ttl_ms={k}") for k in range(3)),
         )
     )
@@ -370,6 +435,9 @@ def test_older_changes_and_alerts_are_reachable() -> None:
         ("status", ["status"], ""),
         ("mitigate", [], "mitigate"),
         ("causes", [], "diagnose"),
+        ("service", [], "service"),
+        ("severity", [], "severity"),
+        ("sev2", ["sev2"], ""),
     ],
 )
 def test_command_line_accepts_standard_commands(line: str, given: list[str], dialog: str) -> None:
@@ -406,7 +474,7 @@ def test_failed_drill_can_be_restarted() -> None:
 
 
 def test_drill_keys_are_unambiguous_and_cannot_open_incident_list() -> None:
-    for ui in (Driver(ACKNOWLEDGED).ui, Driver(ACKNOWLEDGED).press("d"), Driver(debriefed()).ui):
+    for ui in (Driver(ACKNOWLEDGED).ui, *(Driver(MITIGATED).press(key) for key in "dsop"), Driver(debriefed()).ui):
         assert MODES.current(ui).name == "drill"
         keys = [key for action in keys_in_scope(ui) for key in action.keys]
         assert sorted(keys) == sorted(set(keys))

@@ -9,17 +9,36 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.catalog import load_specs
-from scenarios.drill.observations import BatchObservation, Change, ObservedLine, ObservedProcess
+from scenarios.drill.observations import LATENCY, BatchObservation, Change, ObservedLine, ObservedProcess, Signal
 from scenarios.drill.rating import Rating
+from scenarios.drill.score import Reason
+from scenarios.drill.scoring import score_drill
 from tests.tui.builders import MODES, ui_state, with_fields
-from tests.tui.drill_views import ACKNOWLEDGED, CARD, MITIGATED, MOMENTS, PAGING, QUIET, RECOVERED, batches, debriefed
+from tests.tui.drill_views import (
+    ACKNOWLEDGED,
+    CARD,
+    FIRING,
+    INVESTIGATING,
+    LOST_LOCKS,
+    MITIGATED,
+    MOMENTS,
+    PAGING,
+    PLAN,
+    QUIET,
+    RECOVERED,
+    UNRELATED,
+    batches,
+    debriefed,
+    finished_log,
+)
 from tests.tui.row_text import joined_text
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import LETTERS
-from tui.modes.drill.screens import DebriefScreen
+from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.modes.drill.view import (
     LOG_PANE,
+    METRICS_PANE,
     PANES,
     Batch,
     BatchState,
@@ -29,6 +48,7 @@ from tui.modes.drill.view import (
     ServiceSetting,
     SettingEffect,
 )
+from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 BARS = ("drill_title", "batches", "console_narrator", "drill_status", "debrief_narrator")
@@ -39,12 +59,16 @@ CONSOLE = ui_state(screen=CONSOLE_SCREEN, pane=LOG_PANE)
 UIS = {
     "plain": CONSOLE,
     "ascii": replace(CONSOLE, ascii=True),
-    "searching": with_fields(CONSOLE, DrillState(process_filter="w1", log_index=3), filter="order-1003"),
+    "searching": with_fields(CONSOLE, DrillState(process_filter="w1"), filter="order-1003"),
+    "searching all": with_fields(CONSOLE, DrillState(searches_all_batches=True), filter="order-1003"),
     "nothing found": replace(CONSOLE, filter="no such text"),
     "batch_metrics": with_fields(CONSOLE, DrillState(selected_name="payd charged"), pane=2),
     "processes": with_fields(CONSOLE, DrillState(selected_name="w1", batch=1), pane=5),
     "diagnosing": with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=7)),
     "acting": with_fields(CONSOLE, DrillState(dialog="mitigate", dialog_index=1, dialog_value="on")),
+    "severity": with_fields(CONSOLE, DrillState(dialog="severity")),
+    "service": with_fields(CONSOLE, DrillState(dialog="service", dialog_index=9)),
+    "pins": with_fields(CONSOLE, DrillState(dialog="pins", dialog_index=2)),
     "hint": with_fields(CONSOLE, DrillState(dialog="hint")),
     "resolve": with_fields(CONSOLE, DrillState(dialog="resolve")),
 }
@@ -53,7 +77,7 @@ UIS = {
 @pytest.mark.parametrize(
     "sizes", [SIZES, pytest.param(MORE_SIZES, marks=pytest.mark.exhaustive)], ids=["basic", "more"]
 )
-@pytest.mark.parametrize("name", [*PANES, "console_dialog", *BARS, *DEBRIEF_PANES])
+@pytest.mark.parametrize("name", [*PANES, *SIDE_PANES, "console_dialog", *BARS, *DEBRIEF_PANES])
 def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for moment, view in MOMENTS.items():
@@ -81,7 +105,7 @@ def test_panes_do_not_reveal_incident_before_debrief() -> None:
     """The candidate diagnoses are visible, but nothing marks the correct one."""
     result = "\n".join(
         joined_text(MODES.load_selector(name)(view, ui, 118, 60))
-        for name in (*PANES, "console_dialog", *BARS)
+        for name in (*PANES, *SIDE_PANES, "console_dialog", *BARS)
         for moment, view in MOMENTS.items()
         if view.debrief is None
         for ui in UIS.values()
@@ -104,15 +128,49 @@ def test_latest_hint_appears_above_alert_with_author() -> None:
     )
 
 
-def test_alert_clears_after_clean_batch_and_fires_again() -> None:
-    assert "▲ DuplicateCharges" in joined_text(MODES.load_selector("alerts")(MITIGATED, CONSOLE, 78, 5))
-    assert "✓ DuplicateCharges 1:20 ago, batch 3 clear as of batch 6" in joined_text(
-        MODES.load_selector("alerts")(RECOVERED, CONSOLE, 78, 5)
-    )
-    again = replace(RECOVERED, pages=(*RECOVERED.pages, replace(RECOVERED.pages[0], at_s=122.0, batch=7)))
-    assert "▲ DuplicateCharges 0:02 ago, batch 7 first page acked after 0:06" in joined_text(
-        MODES.load_selector("alerts")(again, CONSOLE, 78, 5)
-    )
+def pane_text(name: str, view: DrillView, ui: UiState = CONSOLE, size: tuple[int, int] = (78, 40)) -> str:
+    return joined_text(MODES.load_selector(name)(view, ui, *size))
+
+
+def test_alert_shows_its_state_and_current_value() -> None:
+    def shown(view: DrillView, **fields: object) -> str:
+        return pane_text("alerts", replace(view, alerts=(replace(FIRING, **fields),)))
+
+    assert "▲ DuplicateCharges FIRING duplicate charges: 12" in shown(MITIGATED, message="duplicate charges: 12")
+    assert "duplicate charges: 10 (0 so far in this batch)" in shown(MITIGATED, current=0.0)
+    assert "✓ DuplicateCharges cleared now 0" in shown(RECOVERED, is_firing=False, current=0.0)
+
+
+def test_chart_shows_the_current_value_and_the_baseline() -> None:
+    def batch(number: int, state: BatchState, p99_ms: float) -> Batch:
+        signals = (Signal(LATENCY, " ms", p99_ms, (p99_ms, None, 0.0)),)
+        return Batch(number, state, observation=BatchObservation(signals=signals))
+
+    history = (batch(1, BatchState.CLEAN, 10), batch(2, BatchState.CLEAN, 30), batch(3, BatchState.IMPACTED, 900))
+    text = pane_text("batch_metrics", replace(QUIET, batches=history), size=(52, 5))
+    assert "batch 1 2 3 batch 3 baseline ↑ p99 latency ▂ ▁ ▂ ▁ ▇ ▁ 900 ms 20 ms" in text
+    assert "traffic" not in text
+
+
+def test_charts_of_a_long_drill_fit() -> None:
+    view = replace(RECOVERED, batches=batches("✓✓" + "✖" * 98))
+    for width in (58, 68, 78, 86):
+        assert "…" not in pane_text("batch_metrics", view, size=(width, 11))
+
+
+def test_pinned_lines_are_marked() -> None:
+    ui = with_fields(CONSOLE, DrillState(batch=3), filter="lock lost")
+    marked = [row for row in log.rows(MITIGATED, ui, 118, 20) if "★" in joined_text([row])]
+    assert [entry.line.text in joined_text([row]) for entry, row in zip(LOST_LOCKS, marked, strict=True)] == [True] * 2
+
+
+def test_title_shows_the_severity_and_the_age_of_the_last_update() -> None:
+    assert "no severity │ no update" in pane_text("drill_title", ACKNOWLEDGED, size=(80, 1))
+    assert "SEV1 │ updated 0:35 ago" in pane_text("drill_title", MITIGATED, size=(80, 1))
+
+
+def test_release_is_listed_with_its_id() -> None:
+    assert f"release {PLAN.release_id('ttl_ms')} ttl_ms=2000" in pane_text("changes", MITIGATED)
 
 
 def test_overflowing_settings_are_counted() -> None:
@@ -125,19 +183,33 @@ def test_overflowing_settings_are_counted() -> None:
 
     last = len(ACKNOWLEDGED.settings) - 1
     assert "↑↓" not in result(0, 30)
-    assert "↑↓ 2 more below" in result(0, 9)
+    assert re.search(r"↑↓ \d more below", result(0, 9))
     assert "above" in result(last, 9)
     assert ACKNOWLEDGED.settings[last].name in result(last, 9)
 
 
-def test_score_components_add_up_with_hints() -> None:
-    result = debriefed().debrief
-    assert result is not None
-    hinted = joined_text(
-        MODES.load_selector("score")(replace(debriefed(), debrief=replace(result, hint_penalty=8)), CONSOLE, 46, 20)
-    )
-    assert "hints -8" in hinted
-    assert "hints" not in joined_text(MODES.load_selector("score")(debriefed(), CONSOLE, 46, 20))
+def test_score_pane_explains_every_deduction() -> None:
+    score = score_drill(finished_log(), CARD.drill)
+    assert {deduction.code for deduction in score.deductions} >= {Reason.HINT, Reason.NEEDLESS_CHANGE}
+    for width in (46, 78):
+        text = pane_text("score", debriefed(), size=(width, 60))
+        assert "communication" in text
+        assert [deduction.text for deduction in score.deductions if deduction.text not in text] == []
+
+
+def test_drill_under_rules_1_is_displayed_with_its_own_parts() -> None:
+    text = pane_text("score", debriefed(rules=1))
+    assert "of 45" in text
+    assert "-4 1 hint" in text
+    assert "communication" not in text
+    assert "Your answer" not in pane_text("root_cause", debriefed(rules=1))
+
+
+def test_debrief_shows_the_relevance_of_pins_and_the_correct_detail() -> None:
+    text = pane_text("root_cause", debriefed(), size=(200, 60))
+    assert f"✓ {LOST_LOCKS[0].reference}" in text
+    assert f"✗ {UNRELATED.reference}" in text
+    assert f"{MITIGATED.detail_question} Correct w1 Your answer w1 (correct)" in text
 
 
 def test_unscored_batch_is_excluded_from_baseline() -> None:
@@ -206,9 +278,9 @@ def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
         assert ("matrix" in joined_text(mitigations.rows(view, ui_state(), 90, 12))) is measurable
 
 
-def test_earlier_alerts_are_not_truncated() -> None:
+def test_long_alert_messages_are_not_truncated() -> None:
     long = "of 22 requests in 3 s 10 were answered, and nobody has told the clients yet"
-    view = replace(ACKNOWLEDGED, pages=(replace(ACKNOWLEDGED.pages[0], message=long), ACKNOWLEDGED.pages[0]))
+    view = replace(ACKNOWLEDGED, alerts=(FIRING, replace(FIRING, message=long)))
     assert long in " ".join(joined_text(MODES.load_selector("alerts")(view, CONSOLE, 60, 12)).split())
 
 
@@ -244,9 +316,7 @@ def test_narrow_dialog_shows_when_setting_applies() -> None:
 
 
 MANY = tuple(Change(10.0 * k, "trainee", f"ttl_ms={k}") for k in range(9))
-OFTEN_PAGED = replace(
-    ACKNOWLEDGED, pages=tuple(replace(ACKNOWLEDGED.pages[0], at_s=44.0 + k, message=f"{k} charges") for k in range(9))
-)
+OFTEN_PAGED = replace(ACKNOWLEDGED, alerts=tuple(replace(FIRING, message=f"{k} charges") for k in range(9)))
 
 
 @pytest.mark.parametrize("pane", ["alerts", "batch_metrics", "changes", "processes"])
@@ -258,10 +328,10 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     assert " more" not in joined_text(room)
     cut = MODES.load_selector(pane)(view, ui, 70, 4)
     assert len(cut) == 4
-    assert re.search(r"\d+ more|\d of \d+, ↑↓ for more", joined_text(cut))
+    assert re.search(r"\d+ more|\d of \d+ events, ↑↓ for more", joined_text(cut))
     assert "tab" in joined_text(MODES.load_selector(pane)(view, elsewhere, 70, 4))
     last = {
-        "alerts": "0 charges",
+        "alerts": "8 charges",
         "changes": "ttl_ms=0",
         "processes": "w2",
         "batch_metrics": metrics.sorted_metrics(view)[-1].name,
@@ -283,23 +353,34 @@ def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
     )
     assert "1 ? 1 ▸" in joined_text(MODES.load_selector("batches")(unscored, CONSOLE, 78, 1))
     for view in (unscored, replace(unscored, pages=PAGING.pages, acknowledged_s=50.0)):
-        assert console_narrator.suggest_next_step(view, DrillState())[0] == console_narrator.UNSCORED_NOTICE
+        assert console_narrator.suggest_next_step(view, CONSOLE)[0].startswith(console_narrator.UNSCORED_NOTICE)
+
+
+def selecting(view: DrillView, index: int) -> UiState:
+    return with_fields(CONSOLE, DrillState(selected_line=log.entries(view, CONSOLE)[index].reference))
+
+
+def numbered(*lines: ObservedLine) -> tuple[ObservedLine, ...]:
+    return tuple(replace(line, number=number) for number, line in enumerate(lines, 1))
 
 
 def test_selected_log_line_wraps_in_narrow_pane() -> None:
-    found = log.lines(ACKNOWLEDGED, CONSOLE)
-    position = max(range(len(found)), key=lambda i: len(found[i].text))
+    found = [entry.line.message for entry in log.entries(ACKNOWLEDGED, CONSOLE)]
+    longest = max(found, key=len)
     for height in (4, 11):
-        rows = log.rows(ACKNOWLEDGED, with_fields(CONSOLE, DrillState(log_index=position)), 60, height)
+        rows = log.rows(ACKNOWLEDGED, selecting(ACKNOWLEDGED, found.index(longest)), 60, height)
         assert len(rows) <= height
-        assert " ".join(found[position].text.split()) in joined_text(rows)
+        assert longest in joined_text(rows)
 
 
 def test_follow_tracks_order_across_processes() -> None:
-    position = next(i for i, line in enumerate(log.lines(ACKNOWLEDGED, CONSOLE)) if "order-1003" in line.text)
-    ui = with_fields(CONSOLE, DrillState(log_index=position))
+    position = next(i for i, entry in enumerate(log.entries(ACKNOWLEDGED, CONSOLE)) if "order-1003" in entry.line.text)
+    ui = selecting(ACKNOWLEDGED, position)
     assert log.followable_id(ACKNOWLEDGED, ui) == "order-1003"
-    assert {line.process for line in log.lines(ACKNOWLEDGED, replace(ui, filter="order-1003"))} >= {"w1", "payd"}
+    assert {entry.line.process for entry in log.entries(ACKNOWLEDGED, replace(ui, filter="order-1003"))} >= {
+        "w1",
+        "payd",
+    }
 
 
 def test_following_again_picks_next_id_in_line() -> None:
@@ -312,9 +393,11 @@ def test_following_again_picks_next_id_in_line() -> None:
     others = [ObservedLine(20 + k, "history/payer", f"asks id=other-{k}") for k in range(40)]
     view = replace(
         ACKNOWLEDGED,
-        batches=(Batch(1, BatchState.IMPACTED, 5, observation=BatchObservation(lines=(*blocked, *asked, *others))),),
+        batches=(
+            Batch(1, BatchState.IMPACTED, 5, observation=BatchObservation(lines=numbered(*blocked, *asked, *others))),
+        ),
     )
-    ui = with_fields(CONSOLE, DrillState(log_index=3))
+    ui = selecting(view, 3)
     assert log.followable_id(view, ui) == "B9"
     assert log.followable_id(view, replace(ui, filter="B9")) == "t31"
     assert log.followable_id(view, replace(ui, filter="t31")) == "B9"
@@ -330,34 +413,50 @@ def test_follow_prefers_key_to_process_name() -> None:
     ]
     others = [ObservedLine(k, "history/weu", f"asks f=get key=other-{k}") for k in range(8, 40)]
     said = ObservedLine(40, "trace/db2", "store verdict dead=True of=db5 phi=8.0")
-    seen = BatchObservation(lines=(*hints, *others, said), processes=(ObservedProcess("db5", True, 1, 1, None),))
+    seen = BatchObservation(
+        lines=numbered(*hints, *others, said), processes=(ObservedProcess("db5", True, 1, 1, None),)
+    )
     view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.IMPACTED, 5, observation=seen),))
-    assert log.followable_id(view, with_fields(CONSOLE, DrillState(log_index=3))) == "shared-1"
-    assert log.followable_id(view, with_fields(CONSOLE, DrillState(log_index=40))) == "db5"
+    assert log.followable_id(view, selecting(view, 3)) == "shared-1"
+    assert log.followable_id(view, selecting(view, 40)) == "db5"
 
 
+TRAINEE_CHANGE = MITIGATED.changes[-1]
+DIAGNOSED = replace(MITIGATED, changes=())
 SENTENCES = [
-    (QUIET, "No alerts"),
+    (QUIET, "Press o for an overview"),
     (PAGING, "Press a to acknowledge"),
-    (ACKNOWLEDGED, "Compare this batch with the baseline"),
-    (replace(ACKNOWLEDGED, now_s=120.0), "press h for a hint"),
-    (replace(ACKNOWLEDGED, pinned=("history/w1",)), "Press d to diagnose"),
+    (ACKNOWLEDGED, "press s to set the severity"),
+    (replace(ACKNOWLEDGED, severity=2), "Press u to post"),
+    (INVESTIGATING, "press e to pin"),
+    (replace(INVESTIGATING, now_s=120.0), "press h for a hint"),
+    (replace(INVESTIGATING, update_age_s=150.0), "Press u to post another"),
+    (replace(INVESTIGATING, pins=MITIGATED.pins), "Press d to diagnose"),
+    (replace(DIAGNOSED, detail=""), "press d, then t"),
+    (DIAGNOSED, "Press m to mitigate"),
     (MITIGATED, "Wait for the next batch"),
-    (replace(MITIGATED, changes=(replace(MITIGATED.changes[0], at_s=45.0),)), "The incident continues"),
-    (
-        replace(MITIGATED, changes=(replace(MITIGATED.changes[0], at_s=45.0, delayed_until_s=65.0),)),
-        "Mitigation submitted",
-    ),
+    (replace(MITIGATED, severity=None), "Press s"),
+    (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0),)), "The incident continues"),
+    (replace(MITIGATED, changes=(replace(TRAINEE_CHANGE, at_s=45.0, delayed_until_s=65.0),)), "Mitigation submitted"),
     (ONE_CLEAN, "confirm recovery"),
     (replace(ONE_CLEAN, resolve_requested=True), "will be resolved if the next batch"),
     (RECOVERED, "Press D to resolve"),
+    (replace(RECOVERED, pins={}), "Press e to pin"),
     (replace(RECOVERED, diagnosis_index=None), "d to diagnose, then D"),
 ]
 
 
 @pytest.mark.parametrize(("view", "says"), SENTENCES, ids=[says for _, says in SENTENCES])
-def test_narrator_suggests_next_step(view: DrillView, says: str) -> None:
-    assert says in console_narrator.suggest_next_step(view, DrillState())[0]
+def test_narrator_suggests_next_step_within_80_columns(view: DrillView, says: str) -> None:
+    assert says in pane_text("console_narrator", view, size=(80, 2))
+    for variant in (view, replace(view, last_update=""), replace(view, now_s=900.0, needs_comparison=True)):
+        for ui in (*UIS.values(), replace(CONSOLE, pane=1)):
+            assert "…" not in pane_text("console_narrator", variant, ui, (80, 2))
+
+
+def test_narrator_leads_from_the_alerts_through_the_metrics_to_the_log() -> None:
+    assert "tab to go to METRICS" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=1))
+    assert "enter shows its log" in pane_text("console_narrator", INVESTIGATING, replace(CONSOLE, pane=METRICS_PANE))
 
 
 def test_narrator_says_enter_submits_selected_diagnosis() -> None:
@@ -365,11 +464,15 @@ def test_narrator_says_enter_submits_selected_diagnosis() -> None:
     other = (given + 1) % len(MITIGATED.root_causes)
     assert (
         f"{LETTERS[other]} is selected. Press enter"
-        in console_narrator.suggest_next_step(MITIGATED, DrillState(dialog="diagnose", dialog_index=other))[0]
+        in console_narrator.suggest_next_step(
+            MITIGATED, with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=other))
+        )[0]
     )
     assert (
         f"{LETTERS[given]} is your current diagnosis"
-        in console_narrator.suggest_next_step(MITIGATED, DrillState(dialog="diagnose", dialog_index=given))[0]
+        in console_narrator.suggest_next_step(
+            MITIGATED, with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=given))
+        )[0]
     )
 
 
@@ -384,18 +487,20 @@ def test_debrief_reports_an_unusable_effects_file(alone):
 @pytest.mark.parametrize("pane", [1, LOG_PANE], ids=["unfocused", "focused"])
 def test_long_log_lines_wrap(pane):
     texts = [f"request ok order=order-{k} " + "note=long " * 9 + f"token={k}" for k in range(20)]
-    lines = tuple(ObservedLine(k, "history/w1", text) for k, text in enumerate(texts))
+    lines = tuple(ObservedLine(k, "history/w1", text, number=k) for k, text in enumerate(texts))
     view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.CLEAN, observation=BatchObservation(lines=lines)),))
     shown = joined_text(log.rows(view, replace(CONSOLE, pane=pane), 78, 11))
     assert "…" not in shown
-    assert [text for text in texts if text in shown] == texts[-3:]
+    assert [text for text in texts if text in shown] == texts[-5:]
 
 
 @pytest.mark.parametrize("spec", load_specs(), ids=lambda spec: spec.slug)
 def test_settings_and_alerts_of_every_incident_fit(spec):
     settings = tuple(ServiceSetting(one.name, one.help, one.broken, one.values, one.is_live) for one in spec.settings)
-    pages = tuple(replace(MITIGATED.pages[0], name=alert.name) for alert in spec.drill.alert_rules) * 2
-    view = replace(MITIGATED, settings=settings, pages=pages)
+    alerts = tuple(
+        replace(FIRING, name=rule.name, message=rule.message, current=0.0) for rule in spec.drill.alert_rules
+    )
+    view = replace(MITIGATED, settings=settings, alerts=alerts)
     ui = with_fields(CONSOLE, DrillState(dialog="mitigate"))
     assert "…" not in joined_text(MODES.load_selector("console_dialog")(view, ui, 78, 200))
     assert "…" not in joined_text(MODES.load_selector("alerts")(view, ui, 68, 200))

@@ -1,71 +1,54 @@
-"""The ALERTS pane of the on-call console: the alerts (pages) and hints, or the service objective until one fires."""
+"""The ALERTS pane of the on-call console: the alerts with their current values, and the hints."""
 
 from __future__ import annotations
 
 from itertools import chain
 
+from scenarios.drill.observations import AlertState
 from tui.modes.drill.panes.rendering import format_minutes, scrolled
-from tui.modes.drill.view import BatchState, DrillView, Hint, Page
+from tui.modes.drill.view import DrillView, Hint
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Render the latest hint, then the alerts (newest first), then the older hints."""
+    """Render the latest hint, the alerts (firing ones first), the state of the page, and the older hints."""
     hints = [_hint(entry, width) for entry in reversed(view.hints)]
-    hint = [*chain(*hints[:1])]
-    if not view.pages:
-        description = wrap_to_rows(
-            f"{view.objective}." if view.objective else "Starting the drill.",
-            width - 2,
-            "text",
-            " Service objective: " if view.objective else " ",
-        )
-        return fit(
-            scrolled(ui, "alerts", [*hint, *description, ((" No alerts.", "dim"),)], height),
-            width,
-            height,
-            ascii=ui.ascii,
-        )
-    newest, *older = reversed(view.pages)
-    description = wrap_to_rows(newest.message, width - 4, "text", "   ")
-    lines = [
-        *hint,
-        *_wrap_status(_newest_page(view, newest), width),
-        *description,
-        *chain(*(_older_page(page, width) for page in older)),
-        *chain(*hints[1:]),
-    ]
+    if view.pages:
+        alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
+        body = [*chain(*(_alert_rows(view, alert, width) for alert in alerts)), _page_row(view)]
+    elif view.objective:
+        body = [
+            *wrap_to_rows(f"{view.objective}.", width - 2, "text", " Service objective: "),
+            ((" No alerts.", "dim"),),
+        ]
+    else:
+        body = [((" No alerts.", "dim"),)]
+    lines = [*chain(*hints[:1]), *body, *chain(*hints[1:])]
     return fit(scrolled(ui, "alerts", lines, height), width, height, ascii=ui.ascii)
 
 
-def _newest_page(view: DrillView, newest: Page) -> Row:
-    """Render the newest alert's heading and status. Acknowledging the first page also covers the later ones."""
-    ago = f"   {format_minutes(view.now_s - newest.at_s)} ago, batch {newest.batch}"
+def _alert_rows(view: DrillView, alert: AlertState, width: int) -> list[Row]:
+    """Render an alert's name, state and current value, on one row if they fit."""
+    heading: Row = (
+        ((f" ▲ {alert.name}  FIRING", "bad"),)
+        if alert.is_firing
+        else ((" ✓ ", "good"), (alert.name, "text"), ("  cleared", "good"))
+    )
+    text = alert.describe(is_batch_running=view.is_batch_running)
+    style = "text" if alert.is_firing else "dim"
+    if width_of(heading) + len(text) + 2 < width:
+        return [(*heading, (f"  {text}", style))]
+    return [heading, *wrap_to_rows(text, width - 4, style, "   ")]
+
+
+def _page_row(view: DrillView) -> Row:
+    """Render when the first page came and whether it was acknowledged, which also covers the later ones."""
+    first = view.pages[0]
+    paged = (f"   first page at {format_minutes(first.at_s)} in batch {first.batch}", "dim")
     if view.acknowledged_s is None:
-        return (" ▲ ", "bad"), (newest.name, "bad"), (ago, "dim"), ("   press a to ack", "key")
-    last_scored = next(
-        (batch for batch in reversed(view.completed_batches) if batch.state != BatchState.UNSCORED), None
-    )
-    if last_scored is not None and last_scored.state == BatchState.CLEAN and last_scored.number > newest.batch:
-        return (
-            (" ✓ ", "good"),
-            (newest.name, "text"),
-            (ago, "dim"),
-            (f"   clear as of batch {last_scored.number}", "good"),
-        )
-    ack_text = "acked" if len(view.pages) == 1 else "first page acked"
-    return (
-        (" ▲ ", "bad"),
-        (newest.name, "bad"),
-        (ago, "dim"),
-        (f"   {ack_text} after {format_minutes(view.acknowledged_s - view.pages[0].at_s)}", "good"),
-    )
-
-
-def _wrap_status(heading: Row, width: int) -> list[Row]:
-    """Move an alert's status, which ends its heading, to a second row if the heading is too wide."""
-    return [heading] if width_of(heading) <= width else [heading[:-1], heading[-1:]]
+        return paged, ("   press a to ack", "key")
+    return paged, (f"   acked after {format_minutes(view.acknowledged_s - first.at_s)}", "good")
 
 
 def _hint(entry: Hint, width: int) -> list[Row]:
@@ -74,10 +57,4 @@ def _hint(entry: Hint, width: int) -> list[Row]:
         width - 2,
         "accent",
         f" {entry.author[:1].upper()}{entry.author[1:]}: " if entry.author else " Hint: ",
-    )
-
-
-def _older_page(page: Page, width: int) -> list[Row]:
-    return wrap_to_rows(
-        f"{page.name}: {page.message}", width - 2, "dim", f"   {format_minutes(page.at_s):>5}  batch {page.batch:<3} "
     )

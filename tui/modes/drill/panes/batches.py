@@ -29,7 +29,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     elif newest.number == view.batches_max or (view.resolve_requested and view.recovered):
         status = "last batch "
     else:
-        status = f"next batch in {view.next_batch_in_s:.0f} s "
+        status = f"next batch in {view.next_batch_in_s:.0f} s ({view.batches_max - newest.number} left) "
     shown_batch = view.shown_batch(ui.of(DrillState).batch)
     shown: list[Span] = []
     for batch in reversed(view.batches):

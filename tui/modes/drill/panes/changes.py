@@ -25,17 +25,19 @@ def selected_index(view: DrillView, ui: UiState) -> int:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.changes:
-        return fit([((" No changes. Press m to change a setting.", "dim"),)], width, height, ascii=ui.ascii)
+        return fit([((" No recent changes.", "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_index(view, ui)
     focused = is_focused(ui, "changes")
-    blocks = [_lines(change, width, marked=focused and i == selected) for i, change in enumerate(view.changes)]
+    blocks = [_lines(view, change, width, marked=focused and i == selected) for i, change in enumerate(view.changes)]
     return fit(blocks_around(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii)
 
 
-def _lines(change: Change, width: int, *, marked: bool) -> list[Row]:
+def _lines(view: DrillView, change: Change, width: int, *, marked: bool) -> list[Row]:
     when = f"{'▸' if marked else ' '}{format_minutes(change.at_s):>5}  "
     author = f"{change.author_label}  "
-    first, *more = wrap_to_rows(change.text, width - 1, "text+cursor" if marked else "text", when + author)
+    release_id = view.release_ids.get(change.text, "") if change.author == "release" else ""
+    text = f"{release_id} {change.text}".strip()
+    first, *more = wrap_to_rows(text, width - 1, "text+cursor" if marked else "text", when + author)
     return [
         ((when, "cursor" if marked else "dim"), (author, "accent" if change.author == "trainee" else "warn"), first[1]),
         *more,

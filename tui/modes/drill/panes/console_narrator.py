@@ -6,6 +6,7 @@ A page is an alert sent to the trainee. A batch is one run of the service's work
 from __future__ import annotations
 
 from tui.modes.drill.panes.dialog import LETTERS
+from tui.modes.drill.panes.rendering import format_minutes, is_focused
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, UiState
@@ -13,23 +14,29 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is still no diagnosis this many batch intervals after the first page.
 STUCK_BATCHES = 3
+PINS_MIN = 2
+PINS_MAX = 5
 UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
 _DIALOG_ADVICE = {
-    "mitigate": "Changes apply to the running service. Check the next batch for their effect.",
+    "mitigate": "Select a setting with ↑ ↓ and a value with ← →, then press enter. Needless changes cost points.",
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
     "resolve": "Confirm that the service has recovered before you resolve the incident.",
+    "severity": "Rate the customer impact: press 1, 2 or 3, then enter. You can change the severity later.",
+    "service": "An arrow leads from a component to those that it depends on. Press esc to go back.",
+    "pins": f"Keep the {PINS_MIN} to {PINS_MAX} lines that best show the incident. Irrelevant pins lower the score.",
 }
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    text, style = suggest_next_step(view, ui.of(DrillState))
+    text, style = suggest_next_step(view, ui)
     return fit(
         wrap_to_rows(text, width - 2, style, " ", lines_max=max(1, min(2, height))), width, height, ascii=ui.ascii
     )
 
 
-def suggest_next_step(view: DrillView, state: DrillState) -> tuple[str, str]:
-    """Return the suggestion and its style."""
+def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
+    """Return the suggestion and its style. It fits in two rows of 80 columns."""
+    state = ui.of(DrillState)
     if view.is_comparing:
         return (
             "One more batch is running without your mitigations, for comparison. The debrief opens when it ends.",
@@ -43,7 +50,11 @@ def suggest_next_step(view: DrillView, state: DrillState) -> tuple[str, str]:
         return _suggest_before_page(view)
     if view.acknowledged_s is None:
         return "You have been paged. Press a to acknowledge.", "bad"
-    return _suggest_after_page(view)
+    outcome = _describe_outcome(view)
+    if outcome is None:
+        return _suggest_communication(view) or _suggest_investigation(view, ui)
+    text, style = outcome
+    return f"{text} {_reminder(view)}".strip(), style
 
 
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
@@ -60,21 +71,20 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
 
 def _suggest_before_page(view: DrillView) -> tuple[str, str]:
     if not view.completed_batches:
-        return "You are on call. The first batch is starting: study the baseline before you are paged.", "text"
+        return "You are on call. Press o for an overview of the service while you wait for a page.", "text"
     if view.completed_batches[-1].state == BatchState.UNSCORED:
         return UNSCORED_NOTICE, "text"
     return (
-        "No alerts. Study the baseline: press tab to move between panes, or ← → to view another batch.",
+        "No alerts. Press o for an overview of the service. "
+        "To study the baseline, press tab to move between panes, or ← → to view another batch.",
         "text",
     )
 
 
-def _suggest_after_page(view: DrillView) -> tuple[str, str]:
-    """Choose a suggestion from the trainee's actions and the results of the batches since the page."""
+def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
+    """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
     if view.recovered and view.resolve_requested:
-        more = (
-            " One more batch will then run without your mitigations, for comparison." if view.needs_comparison else ""
-        )
+        more = " A comparison batch without your mitigations follows." if view.needs_comparison else ""
         return f"The incident will be resolved if this batch is also clean.{more}", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
@@ -85,36 +95,64 @@ def _suggest_after_page(view: DrillView) -> tuple[str, str]:
     last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
     if last is not None and last.state == BatchState.CLEAN and view.resolve_requested:
         return "One batch is clean. The incident will be resolved if the next batch is also clean.", "good"
-    if last is not None and last.state == BatchState.CLEAN and trainee_changes:
+    if not trainee_changes:
+        return None
+    if last is not None and last.state == BatchState.CLEAN:
         return "The last batch had no violations. Wait for a second clean batch to confirm recovery.", "good"
-    if last is not None and last.state == BatchState.IMPACTED and not last.violations:
+    if last is None or trainee_changes[-1].effective_s > last.began_s:
+        return (
+            "Mitigation submitted. Wait for the next batch to see its effect in the second row and in ALERTS.",
+            "text",
+        )
+    if not last.violations:
         return (
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
             "warn",
         )
-    if trainee_changes and (last is None or trainee_changes[-1].effective_s > last.began_s):
-        return "Mitigation submitted. Wait for the next batch to see its effect.", "text"
-    if trainee_changes:
-        return (
-            "The incident continues: your change was not enough. "
-            "Press m to try another mitigation; earlier changes stay in effect.",
-            "warn",
-        )
-    if (
-        not view.diagnosis
-        and not view.hints
-        and view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.batch_interval_s
-    ):
-        return (
-            f"The incident is ongoing. If you are stuck, press h for a hint (costs {view.hint_cost} points).",
-            "text",
-        )
-    if not view.diagnosis and not view.pinned:
-        return (
-            "Compare this batch with the baseline. "
-            "In METRICS, anomalies are marked ↑ or ↓; press enter on a metric to see its log lines.",
-            "text",
-        )
-    if not view.diagnosis:
-        return "Press d to diagnose the root cause (you can change it later), or m to mitigate.", "text"
-    return "Press m to mitigate. Live settings apply immediately; other settings apply from the next batch.", "text"
+    return (
+        "The incident continues. Press m to try another mitigation, or to roll back a change that did not help.",
+        "warn",
+    )
+
+
+def _reminder(view: DrillView) -> str:
+    """Name the most urgent scored step that the trainee has skipped, if any."""
+    skipped = {
+        "Press s to set the severity.": view.severity is None,
+        "Press u to post a status update.": not view.last_update or view.is_update_due,
+        "Press d to diagnose.": not view.diagnosis and not view.recovered,
+        "Press d, then t, for the detail.": bool(view.diagnosis and view.detail_question and not view.detail),
+        "Press e to pin evidence.": len(view.pins) < PINS_MIN,
+    }
+    return next((text for text, is_skipped in skipped.items() if is_skipped), "")
+
+
+def _suggest_communication(view: DrillView) -> tuple[str, str] | None:
+    if view.severity is None:
+        return "Read the alert, then press s to set the severity.", "text"
+    if not view.last_update:
+        interval = format_minutes(view.update_interval_s)
+        return f"Press u to post a status update for your stakeholders. Post one at least every {interval}.", "text"
+    if view.is_update_due:
+        return f"Your last status update was {format_minutes(view.update_age_s)} ago. Press u to post another.", "warn"
+    return None
+
+
+def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
+    """Lead from the metrics to the log, and from the evidence to the diagnosis and the mitigation."""
+    if view.diagnosis and view.detail_question and not view.detail:
+        return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
+    if view.diagnosis:
+        return f"Press m to mitigate. Make the smallest change that removes the root cause. {_reminder(view)}", "text"
+    if len(view.pins) >= PINS_MIN:
+        text = "Press d to diagnose the root cause (you can change it later)."
+    elif is_focused(ui, "log") and view.pins:
+        text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search all batches."
+    elif is_focused(ui, "log"):
+        text = "Select a line that shows the cause or the impact with ↑ ↓, and press e to pin it. Enter follows an ID."
+    elif is_focused(ui, "batch_metrics"):
+        text = "↑ and ↓ mark deviations from the baseline. Select an event below the charts; enter shows its log lines."
+    else:
+        text = "Investigate before you change anything: press tab to go to METRICS, which compares with the baseline."
+    is_stuck = view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.batch_interval_s
+    return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"

@@ -1,23 +1,33 @@
-"""The console's dialogs: diagnose, mitigate, hint and resolve.
+"""The console's dialogs: diagnose, mitigate, hint, resolve, severity, the service overview and the list of pins.
 
 A dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
 """
 
 from __future__ import annotations
 
+from scenarios.drill.overview import SEVERITIES
+from tui.modes.drill.panes import pins, service
 from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
-from tui.widgets.drawing.spans import fit, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 LETTERS = "ABCDEFGH"
 HINT_CONFIRMATION = (
     "The next hint costs {} points. It appears in the ALERTS pane and suggests where to look. "
     "Press enter to show it, or any other key to cancel."
 )
-DIALOG_TITLES = {"diagnose": "ROOT CAUSE", "mitigate": "MITIGATIONS", "hint": "HINT", "resolve": "RESOLVE INCIDENT"}
+DIALOG_TITLES = {
+    "diagnose": "ROOT CAUSE",
+    "mitigate": "MITIGATIONS",
+    "hint": "HINT",
+    "resolve": "RESOLVE INCIDENT",
+    "severity": "SEVERITY",
+    "service": "SERVICE",
+    "pins": "EVIDENCE",
+}
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -43,6 +53,15 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             shown = [(), *wrap_to_rows(HINT_CONFIRMATION.format(view.hint_cost), width - 2, "text", " ")]
         case "resolve":
             shown = _resolve_rows(view, width)
+        case "severity":
+            shown = [(), *_severity_rows(view, state, width)]
+        case "service":
+            shown = blocks_around(
+                service.blocks(view, width), min(state.dialog_index, len(view.service.components)), height
+            )
+        case "pins":
+            selected = min(state.dialog_index, max(0, len(view.pins) - 1))
+            shown = blocks_around(pins.blocks(view, width, selected), selected, height)
         case _:
             shown = []
     return fit(shown, width, height, ascii=ui.ascii)
@@ -63,7 +82,7 @@ def _diagnosis_rows(view: DrillView, index: int, width: int, *, marked: bool) ->
 
 
 def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
-    """Render the trainee's summary and pinned evidence, which are not selectable."""
+    """Render the trainee's detail, summary and evidence, which are not selectable."""
     summary = wrap_to_rows(
         view.summary or "none (press w to write one for the post-mortem)",
         width - 2,
@@ -71,8 +90,22 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
         " Summary   ",
         lines_max=2,
     )
-    pinned = ", ".join(view.pinned) or "none (press e on a log line to pin its file)"
-    return [(), *summary, *wrap_to_rows(pinned, width - 2, "text" if view.pinned else "dim", " Evidence  ")]
+    detail: list[Row] = []
+    if view.detail_question:
+        answer = view.detail or "none (press t to answer)"
+        detail += wrap_to_rows(view.detail_question, width - 2, "text", " Detail    ")
+        detail += wrap_to_rows(answer, width - 2, "accent" if view.detail else "warn", " Answer    ", lines_max=2)
+    evidence = count(len(view.pins), "pin") if view.pins else "none (press e on a log line to pin it)"
+    return [(), *detail, *summary, ((" Evidence  ", "dim"), (evidence, "text" if view.pins else "dim"))]
+
+
+def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[Row]:
+    lines: list[Row] = []
+    for index, (severity, meaning) in enumerate(SEVERITIES.items()):
+        marked = index == state.dialog_index
+        lead = f"{'▸' if marked else ' '}SEV{severity} {'●' if severity == view.severity else ' '} "
+        lines += wrap_to_rows(meaning, width - 2, "title+cursor" if marked else "text", lead, "key")
+    return lines
 
 
 def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, marked: bool) -> list[Row]:
@@ -97,19 +130,25 @@ def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, mar
 
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
-    """Render the resolve dialog, with the recent batch results and the diagnosis."""
+    """Render the resolve dialog, with the recent batch results and a checklist of the response."""
     last = view.completed_batches[-5:]
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
         batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
     explanation = (
         "Press enter to resolve. The drill ends after two consecutive clean batches. "
-        "If the latest batch is not clean, the incident stays open and the attempt is logged."
+        "If the latest batch is not clean, the incident stays open and you lose points."
     )
-    diagnosis = wrap_to_rows(
-        view.diagnosis or "none (press esc, then d to diagnose)",
-        width - 2,
-        "text" if view.diagnosis else "warn",
-        " Diagnosis       ",
-    )
-    return [(), tuple(batches), *diagnosis, (), *wrap_to_rows(explanation, width - 2, "text", " ")]
+    checklist = [("Diagnosis", view.diagnosis, "d to diagnose")]
+    if view.detail_question:
+        checklist.append(("Detail", view.detail, "d and t to answer"))
+    checklist += [
+        ("Evidence", count(len(view.pins), "pin") if view.pins else "", "e to pin a log line"),
+        ("Severity", f"SEV{view.severity}" if view.severity else "", "s to set it"),
+        ("Last update", view.last_update, "u to post one"),
+    ]
+    lines: list[Row] = [(), tuple(batches)]
+    for label, value, keys in checklist:
+        text = value or f"none (press esc, then {keys})"
+        lines += wrap_to_rows(text, width - 2, "text" if value else "warn", f" {label:<16}", lines_max=2)
+    return [*lines, (), *wrap_to_rows(explanation, width - 2, "text", " ")]

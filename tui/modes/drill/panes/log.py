@@ -1,48 +1,79 @@
 """The LOG pane of the on-call console: the merged log of all processes, optionally filtered by process or text.
 
-The pane shows one batch (one run of the service's workload) at a time.
+The pane shows one batch (one run of the service's workload) at a time, or the matches of a search in all batches.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from itertools import chain
+from textwrap import wrap
 
-from scenarios.drill.observations import BatchObservation, ObservedLine
-from tui.modes.drill.panes.rendering import format_minutes, is_focused
+from scenarios.drill.actions import LineId
+from scenarios.drill.observations import BatchObservation, LogEntry
+from scenarios.drill.search import SearchResult
+from tui.modes.drill.panes.rendering import format_minutes, is_focused, is_searching_all_batches
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.blocks import visible_blocks
-from tui.widgets.drawing.spans import fit, width_of, window_around, wrap_to_rows
+from tui.widgets.drawing.spans import fit, width_of, window_around
 
-NAME_CELLS = 11
 ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
+ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
+ALIGNED_LINES = 200  # the newest lines decide the width of the origin column, so that it does not move on scrolling
+NARROW_INDENT_CELLS = 10
+LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
+_FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
-def lines(view: DrillView, ui: UiState) -> tuple[ObservedLine, ...]:
+def entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
     """Return the log lines that match the filters."""
-    observation = _shown_observation(view, ui)
-    return observation.matching(ui.filter, ui.of(DrillState).process_filter)
+    if is_searching_all_batches(ui):
+        return search_result(view, ui).entries
+    state = ui.of(DrillState)
+    batch = view.shown_batch(state.batch)
+    return batch.observation.entries(batch.number, ui.filter, state.process_filter) if batch is not None else ()
 
 
-def _shown_observation(view: DrillView, ui: UiState) -> BatchObservation:
-    batch = view.shown_batch(ui.of(DrillState).batch)
+def search_result(view: DrillView, ui: UiState) -> SearchResult:
+    """Combine the background search with the matches in the newest batches, which it does not cover yet."""
+    result = view.search if view.search.phrase == ui.filter else SearchResult(ui.filter)
+    for batch in view.batches[-2:]:
+        if batch.observation.lines and (batch.state == BatchState.RUNNING or batch.number not in result.counts):
+            result = result.with_batch(batch.number, batch.observation)
+    return result
+
+
+def is_search_pending(view: DrillView, ui: UiState) -> bool:
+    """Return whether the background search has yet to report on the current search text."""
+    return view.search.phrase != ui.filter
+
+
+def _observation(view: DrillView, number: int) -> BatchObservation:
+    batch = view.shown_batch(number)
     return batch.observation if batch is not None else BatchObservation()
 
 
-def selected_index(view: DrillView, ui: UiState) -> int:
+def selected_index(shown: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
-    state = ui.of(DrillState)
-    count = len(lines(view, ui))
-    return min(state.log_index, count - 1) if state.log_index >= 0 else count - 1
+    selected = LineId.parse(ui.of(DrillState).selected_line)
+    if selected is not None:
+        for index, entry in enumerate(shown):
+            if entry.line.number == selected.number and (entry.batch, entry.line.file) == (
+                selected.batch,
+                selected.file,
+            ):
+                return index
+    return len(shown) - 1
 
 
-def line(view: DrillView, ui: UiState) -> ObservedLine | None:
+def selected_entry(view: DrillView, ui: UiState) -> LogEntry | None:
     """Return the selected line, or None."""
-    matches = lines(view, ui)
-    return matches[selected_index(view, ui)] if matches else None
+    shown = entries(view, ui)
+    return shown[selected_index(shown, ui)] if shown else None
 
 
 def followable_id(view: DrillView, ui: UiState) -> str:
@@ -54,14 +85,16 @@ def followable_id(view: DrillView, ui: UiState) -> str:
     2. Values that are not process names.
     3. The value that occurs in the most lines.
     """
-    selected_line = line(view, ui)
-    if selected_line is None:
+    selected = selected_entry(view, ui)
+    if selected is None:
         return ""
-    observation = _shown_observation(view, ui)
+    observation = _observation(view, selected.batch)
+    if not observation.lines:  # a match from an older batch, whose other lines are not loaded
+        observation = _observation(view, 0)
     processes = {entry.name for entry in observation.processes} | {entry.process for entry in observation.lines}
     names: list[tuple[bool, bool, int, str]] = []
     for value in dict.fromkeys(
-        part for found in _VALUE.findall(selected_line.text) for part in (found, *found.split("/"))
+        part for found in _VALUE.findall(selected.line.message) for part in (found, *found.split("/"))
     ):
         others = observation.matching(value)
         logged_by = {entry.process for entry in others}
@@ -77,45 +110,55 @@ def followable_id(view: DrillView, ui: UiState) -> str:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render as many complete log lines around the selection as fit."""
-    matches = lines(view, ui)
-    observation = _shown_observation(view, ui)
-    if not matches:
-        return fit([((_explain_empty_log(view, ui, observation), "dim"),)], width, height, ascii=ui.ascii)
-    selected = selected_index(view, ui)
-    focused = is_focused(ui, "log")
-    nearby = window_around(len(matches), selected, max(1, height))
-    blocks = [_wrapped_rows(observation, matches[i], width, height, marked=focused and i == selected) for i in nearby]
-    shown = visible_blocks(blocks, selected - nearby.start, height)
-    return fit([*chain(*(blocks[i] for i in shown))], width, height, ascii=ui.ascii)
+    shown = entries(view, ui)
+    if not shown:
+        return fit([((_explain_empty_log(view, ui), "dim"),)], width, height, ascii=ui.ascii)
+    selected = selected_index(shown, ui)
+    marked = selected if is_focused(ui, "log") else -1
+    nearby = window_around(len(shown), selected, max(1, height))
+    is_aligned = width >= ALIGNED_WIDTH_MIN
+    origin_cells = max(len(entry.line.origin) for entry in shown[-ALIGNED_LINES:]) if is_aligned else 0
+    blocks = []
+    for index in nearby:
+        lead = _lead(view, ui, shown[index], origin_cells, marked=index == marked)
+        indent = width_of(lead) if is_aligned else NARROW_INDENT_CELLS
+        blocks.append(_wrap_message(lead, shown[index], indent, width, marked=index == marked))
+    visible = visible_blocks(blocks, selected - nearby.start, height)
+    return fit([*chain(*(blocks[i] for i in visible))], width, height, ascii=ui.ascii)
 
 
-def _wrapped_rows(
-    observation: BatchObservation, entry: ObservedLine, width: int, height: int, *, marked: bool
-) -> list[Row]:
-    """Render a log line, wrapped with a hanging indent. Only a line that is taller than the pane is truncated."""
-    row = _row(observation, entry, marked=marked)
-    if width_of(row) <= width:
-        return [row]
-    text_style = row[-1][1]
-    first, *more = wrap_to_rows(entry.text, width, text_style, " " * width_of(row[:-2]), "", max(1, height))
-    lead = row[:-2]
-    verb, style = row[-2]
-    text = first[-1][0]
-    return [(*lead, (text[: len(verb)], style), (text[len(verb) :], text_style)), *more]
-
-
-def _row(observation: BatchObservation, entry: ObservedLine, *, marked: bool) -> Row:
-    highlight = "+cursor" if marked else ""
-    verb, _, rest = entry.text.partition("=")
-    verb, _, name = verb.rpartition(" ") if rest else (entry.text, "", "")
-    fields = f" {name}={rest}" if rest else ""
+def _lead(view: DrillView, ui: UiState, entry: LogEntry, origin_cells: int, *, marked: bool) -> Row:
+    """Render what precedes a line's message: the cursor, pin mark, time, level and origin. A search adds the batch."""
+    line = entry.line
     return (
-        ("▸" if marked else " ", "cursor" if marked else ""),
-        (f"{_clock(observation.at_s(entry)):>9}  ", "dim"),
-        (f"{entry.process:<{NAME_CELLS - 1}} ", f"accent{highlight}"),
-        (verb, f"title{highlight}"),
-        (fields, f"text{highlight}"),
+        ("▸", "cursor") if marked else (" ", ""),
+        ("★" if entry.reference in view.pins else " ", "accent"),
+        (f"#{entry.batch:<2} " if is_searching_all_batches(ui) else "", "axis"),
+        (f"{_clock(entry.at_s)} ", "dim"),
+        (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
+        (f"{line.origin:<{origin_cells}} ", "accent+cursor" if marked else "accent"),
     )
+
+
+def _wrap_message(lead: Row, entry: LogEntry, indent: int, width: int, *, marked: bool) -> list[Row]:
+    """Append a line's message to `lead`, and wrap it with a hanging indent. The event's name is emphasized."""
+    highlight = "+cursor" if marked else ""
+    message = entry.line.message
+    first_field = _FIRST_FIELD.search(message)
+    assert first_field is not None, "the pattern matches at the end of any text"
+    first, *more = wrap(
+        message,
+        max(width, width_of(lead) + 1),
+        initial_indent=" " * width_of(lead),
+        subsequent_indent=" " * indent,
+        break_on_hyphens=False,
+    ) or [""]
+    text = first[width_of(lead) :]
+    name_end = first_field.start()
+    return [
+        (*lead, (text[:name_end], f"title{highlight}"), (text[name_end:], f"text{highlight}")),
+        *(((" " * indent, ""), (row[indent:], f"text{highlight}")) for row in more),
+    ]
 
 
 def _clock(at_s: float) -> str:
@@ -124,8 +167,11 @@ def _clock(at_s: float) -> str:
     return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
 
-def _explain_empty_log(view: DrillView, ui: UiState, observation: BatchObservation) -> str:
-    if not observation.lines:
+def _explain_empty_log(view: DrillView, ui: UiState) -> str:
+    if is_searching_all_batches(ui):
+        if is_search_pending(view, ui):
+            return " Searching…"
+    elif not _observation(view, ui.of(DrillState).batch).lines:
         return (
             " No log lines yet."
             if not view.batches or not view.completed_batches

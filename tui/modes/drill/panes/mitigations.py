@@ -54,7 +54,7 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
         return []
     warnings = [row for text in debrief.warnings for row in wrap_to_rows(text, width - 2, "warn", " ")]
     if not debrief.setting_effects:
-        return [*warnings, *wrap_to_rows(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
+        return [*warnings, *wrap_to_rows(MEASURE_HINT.format(debrief.command_argument), width - 2, "dim", " ")]
     name_cells = 3 + max(len(NO_CHANGE), *(len(entry.setting) for entry in debrief.setting_effects))
     source = "measured on this host" if debrief.measured_locally else "reference measurement"
     lines: list[Row] = [

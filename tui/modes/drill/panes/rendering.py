@@ -25,6 +25,13 @@ def batch_status(batch: Batch | DebriefedBatch) -> Span:
     return f"{glyph}{batch.violations}" if batch.state == BatchState.IMPACTED else glyph, style
 
 
+def deviation_arrow(deviation: float) -> Span:
+    """Return the two cells before a metric's name, which show whether it is above or below its baseline."""
+    if not deviation:
+        return ("  ", "")
+    return ("↑ " if deviation > 0 else "↓ ", "warn")
+
+
 def format_minutes(seconds: float) -> str:
     """Format a duration as `1:05`."""
     whole = max(0, int(seconds))
@@ -54,6 +61,11 @@ def older_batch(view: DrillView, ui: UiState) -> int:
 def is_log_filtered(ui: UiState) -> bool:
     """Return whether the log is filtered by text or by process."""
     return bool(ui.filter or ui.of(DrillState).process_filter)
+
+
+def is_searching_all_batches(ui: UiState) -> bool:
+    """Return whether the log shows the matches of a search across the whole drill."""
+    return bool(ui.filter) and ui.of(DrillState).searches_all_batches
 
 
 def is_focused(ui: UiState, pane: str) -> bool:

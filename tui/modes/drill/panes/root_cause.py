@@ -1,9 +1,10 @@
-"""The debrief's ROOT CAUSE pane: the cause, the observation that identifies it, the lesson and the action items."""
+"""The debrief's ROOT CAUSE pane: the cause, the trainee's detail and pins, the lesson and the action items."""
 
 from __future__ import annotations
 
+from scenarios.drill.debrief import format_details
 from tui.modes.drill.panes.rendering import scrolled
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import DebriefedDetail, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -26,6 +27,15 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         if debrief.ruled_out_by and not debrief.is_diagnosis_correct
         else []
     )
+    parts += _detail_parts(debrief.detail) if debrief.detail is not None else []
+    parts += [
+        (
+            f"{'' if index else 'Your pins':<12}{'✓' if pin.relevant else '✗'} ",
+            f"{pin.target} {pin.text}".strip() + ("" if pin.relevant else " (not relevant)"),
+            "good" if pin.relevant else "warn",
+        )
+        for index, pin in enumerate(debrief.pins)
+    ]
     parts += [
         ("Key signal    ", debrief.key_signal, "text"),
         ("Evidence      ", debrief.evidence, "text"),
@@ -37,6 +47,19 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         for i, action in enumerate(debrief.action_items)
     ]
     lines = [
-        row for lead, text, style in parts for row in wrap_to_rows(text, width - 2, style, f" {lead}", lines_max=12)
+        row
+        for lead, text, style in parts
+        if text
+        for row in wrap_to_rows(text, width - 2, style, f" {lead}", lines_max=12)
     ]
     return fit(scrolled(ui, "root_cause", lines, height), width, height, ascii=ui.ascii)
+
+
+def _detail_parts(detail: DebriefedDetail) -> list[tuple[str, str, str]]:
+    """List the detail question with its accepted answers, and the trainee's answer."""
+    answer = f"{detail.answer} ({'correct' if detail.is_correct else 'incorrect'})" if detail.answer else "none given"
+    return [
+        ("Detail        ", detail.question, "text"),
+        ("Correct       ", format_details(detail.accepted), "good"),
+        ("Your answer   ", answer, "good" if detail.is_correct else "warn"),
+    ]

@@ -1,14 +1,16 @@
-"""The debrief's SCORE pane: the total, and the points and reason for each component."""
+"""The debrief's SCORE pane: the total, the points for each part, and the reason for every lost point."""
 
 from __future__ import annotations
 
 from tui.modes.drill.panes.rendering import scrolled
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import DrillView, LostPoints, ScorePart
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import bar, fit, width_of, wrap_to_rows
 
 BAR_CELLS = 8
 BARS_MIN_WIDTH = 70  # minimum pane width
+REASON_LINES_MAX = 12
+REASON_CELLS_MIN = 30  # with less room beside the points, a long reason goes below them
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -20,12 +22,35 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         if debrief.unscored_reason
         else [((f" {debrief.total} of 100", "title"),)]
     )
-    lines += [((f" {'hints':<10}", "text"), (f"{-debrief.hint_penalty:>4}", "warn"))] if debrief.hint_penalty else []
+    if debrief.incomparable_reason:
+        lines += wrap_to_rows(
+            f"not comparable: {debrief.incomparable_reason}", width - 2, "warn", " ", lines_max=REASON_LINES_MAX
+        )
+    name_cells = max(len(part.name) for part in debrief.parts) + 1
     for part in debrief.parts:
-        style = "good" if part.points == part.max_points else "text" if part.points else "bad"
-        lead: Row = ((f" {part.name:<10}", "text"), (f"{part.points:>4g} of {part.max_points:<4}", style))
-        if width >= BARS_MIN_WIDTH:
-            lead = (*lead, (bar(part.points / part.max_points, BAR_CELLS, ascii=ui.ascii), style), ("  ", ""))
-        first, *more = wrap_to_rows(part.reason, width - width_of(lead), "dim", lines_max=8)
-        lines += [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]
+        lines += _part_rows(part, name_cells, width, ascii=ui.ascii)
+    if debrief.penalties:
+        total = sum(penalty.points for penalty in debrief.penalties)
+        lines.append(((f" {'penalties':<{name_cells}}", "text"), (f"{-total:>4g}", "bad")))
+        lines += _deduction_rows(debrief.penalties, width)
     return fit(scrolled(ui, "score", lines, height), width, height, ascii=ui.ascii)
+
+
+def _part_rows(part: ScorePart, name_cells: int, width: int, *, ascii: bool) -> list[Row]:
+    style = "good" if part.points == part.max_points else "text" if part.points else "bad"
+    lead: Row = ((f" {part.name:<{name_cells}}", "text"), (f"{part.points:>4g} of {part.max_points:<3}", style))
+    if width >= BARS_MIN_WIDTH:
+        lead = (*lead, (bar(part.points / part.max_points, BAR_CELLS, ascii=ascii), style), ("  ", ""))
+    room = width - width_of(lead)
+    if room < min(REASON_CELLS_MIN, len(part.reason)):
+        return [lead, *wrap_to_rows(part.reason, width - 1, "dim", "   ", lines_max=REASON_LINES_MAX)]
+    first, *more = wrap_to_rows(part.reason, room, "dim", lines_max=REASON_LINES_MAX)
+    return [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]
+
+
+def _deduction_rows(deductions: tuple[LostPoints, ...], width: int) -> list[Row]:
+    return [
+        row
+        for lost in deductions
+        for row in wrap_to_rows(lost.reason, width - 1, "text", f"   {-lost.points:g} ", "warn", REASON_LINES_MAX)
+    ]

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from tui.modes.drill.panes import log
-from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, older_batch
+from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, is_searching_all_batches, older_batch
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import LOG_PANE, DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, width_of
+from tui.widgets.drawing.spans import count, fit, width_of
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -21,13 +21,16 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     batch = view.shown_batch(state.batch)
     if batch is None:
         return [()]
-    line_count = len(log.lines(view, ui))
-    spans: list[Span] = [(" batch ", "dim"), (str(batch.number), "text"), (" log", "dim")]
+    entries = log.entries(view, ui)
+    is_search = is_searching_all_batches(ui)
+    spans: list[Span] = (
+        [(" all batches", "text")] if is_search else [(" batch ", "dim"), (str(batch.number), "text"), (" log", "dim")]
+    )
     if state.process_filter:
         spans += [(", ", "dim"), (state.process_filter, "accent")]
     if ui.filter:
         spans += [(", matching ", "dim"), (ui.filter, "accent")]
-    spans.append((f": {line_count} {'line' if line_count == 1 else 'lines'}", "dim"))
+    spans.append((f": {_describe_search(view, ui) if is_search else count(len(entries), 'line')}", "dim"))
     if state.dialog:
         return fit([spans], width, height, ascii=ui.ascii)
     keys: list[tuple[str, str]] = []
@@ -35,12 +38,21 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         keys.append(("esc", "all lines"))
     elif older_batch(view, ui):
         keys.append(("esc", f"batch {view.batches[-1].number}"))
-    selected_line = log.line(view, ui)
-    if selected_line is not None and ui.pane == LOG_PANE:
-        keys.append(("e", f"pin {selected_line.file}"))
-    for key, label in keys:  # omit a hint that does not fit: a truncated file name would mislead
+    if entries and ui.pane == LOG_PANE:
+        reference = entries[log.selected_index(entries, ui)].reference
+        keys.append(("e", f"{'unpin' if reference in view.pins else 'pin'} {reference}"))
+    for key, label in keys:  # omit a hint that does not fit: a truncated reference would mislead
         more: list[Span] = [(f"   {key} ", "key"), (label, "dim")]
         spans += more if width_of([*spans, *more]) <= width else []
     if ui.status:
         spans += [("   last: ", "dim"), (ui.status.text, "text")]
     return fit([spans], width, height, ascii=ui.ascii)
+
+
+def _describe_search(view: DrillView, ui: UiState) -> str:
+    """Count the matches of a search across all batches, and say if the log shows only the newest of them."""
+    if log.is_search_pending(view, ui):
+        return "searching…"
+    result = log.search_result(view, ui)
+    total = sum(result.counts.values())
+    return count(total, "line") if total == len(result.entries) else f"last {len(result.entries)} of {total} lines"

@@ -12,8 +12,11 @@ COLUMN_CELLS = 5
 LETTERS = {
     "P": "page",
     "a": "ack",
+    "s": "severity",
+    "u": "update",
     "e": "pin",
     "d": "diagnose",
+    "t": "detail",
     "w": "summary",
     "m": "mitigate",
     "r": "restart",

@@ -1,4 +1,4 @@
-"""The drill's title bar: the alert status, batch number and level. It names the incident only in the debrief."""
+"""The drill's title bar: the page, severity, last update, batch and level. Only the debrief names the incident."""
 
 from __future__ import annotations
 
@@ -40,6 +40,16 @@ def _parts(view: DrillView) -> list[list[Span]]:
         parts.append(
             [(f"PAGED {ago} ago" if unacknowledged else f"paged {ago} ago", "badge.bad" if unacknowledged else "warn")]
         )
+        parts += [
+            [(f"SEV{view.severity}", "title") if view.severity else ("no severity", "warn")],
+            [_last_update(view)],
+        ]
     if view.batches:
         parts.append([(f"batch {view.batches[-1].number} of {view.batches_max}", "text")])
     return [*parts, [(f"level {view.level}", "dim")]]
+
+
+def _last_update(view: DrillView) -> Span:
+    if not view.last_update:
+        return "no update", "warn"
+    return f"updated {format_minutes(view.update_age_s)} ago", "warn" if view.is_update_due else "text"

@@ -1,0 +1,121 @@
+"""Draws a drill's signals as time series, each with its current value and its baseline.
+
+All charts share one time axis, which gives every batch the same number of columns and skips the idle time between
+batches. A column shows the highest one-second sample in its period, or the batch's value if a batch has few columns.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import pairwise
+from math import ceil
+from typing import NamedTuple
+
+from scenarios.drill.observations import Signal
+from scenarios.drill.trends import SignalTrend, format_measurement, latest_measured
+from tui.modes.drill.panes.rendering import deviation_arrow
+from tui.modes.drill.view import BatchState, DrillView
+from tui.state import Row, Span
+from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
+from tui.widgets.drawing.spans import clip, pad
+
+VALUE_CELLS = 10
+CHART_CELLS_MIN = 16
+BATCH_SLOTS_MIN = 4  # the first batches do not stretch over the whole chart
+SAMPLED_CELLS_MIN = 3  # a narrower batch shows a single value and has no gap after it
+_LEAD_CELLS = 3
+_STEPS = len(BARS) - 1  # bar heights per row
+
+
+class _Axis(NamedTuple):
+    """The indexes of the batches shown, and the columns that each takes."""
+
+    batches: range
+    batch_cells: int
+
+
+class _Column(NamedTuple):
+    value: float | None
+    style: str
+
+
+def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, height: int, *, ascii: bool) -> list[Row]:
+    """Render a heading with the batch numbers, and a chart of `height` rows for each trend."""
+    room = width - _LEAD_CELLS - 2 * VALUE_CELLS - 2
+    name_cells = max(1, min(max(len(trend.name) for trend in trends), room - CHART_CELLS_MIN))
+    chart_start = _LEAD_CELLS + name_cells + 1
+    chart_cells = max(1, room - name_cells)
+    count = len(view.batches)
+    axis = _Axis(range(max(0, count - chart_cells), count), max(1, chart_cells // max(BATCH_SLOTS_MIN, count)))
+    latest = latest_measured(view.observed_batches)
+    heading: list[Span] = [(f"{'batch ':>{chart_start}}{_batch_labels(view, axis):<{chart_cells}}", "axis")]
+    period = "so far" if view.batches[latest].state == BatchState.RUNNING else f"batch {view.batches[latest].number}"
+    lines: list[Row] = [(*heading, (f"{period:>{VALUE_CELLS}}{'baseline':>{VALUE_CELLS}}", "axis"))]
+    for trend in trends:
+        *upper, bottom = _draw(_columns(trend, axis), trend.baseline, chart_cells, height, ascii=ascii)
+        style = "warn" if trend.directions[latest] else "text"
+        row: list[Span] = [(" ", ""), deviation_arrow(trend.directions[latest])]
+        row += clip(((trend.name, style),), name_cells)
+        pad(row, chart_start)
+        row += bottom
+        row.append((f"{format_measurement(trend.value(latest), trend.unit):>{VALUE_CELLS}}", style))
+        row.append((f"{format_measurement(trend.baseline, trend.unit):>{VALUE_CELLS}}", "dim"))
+        lines += [*(((" " * chart_start, ""), *spans) for spans in upper), tuple(row)]
+    return lines
+
+
+def _batch_labels(view: DrillView, axis: _Axis) -> str:
+    """Write each batch's number at its first column, leaving out the numbers that would touch or overflow."""
+    text = ""
+    for position, index in enumerate(axis.batches):
+        column = position * axis.batch_cells
+        label = str(view.batches[index].number)
+        if (not text or len(text) < column) and column + len(label) <= len(axis.batches) * axis.batch_cells:
+            text = text.ljust(column) + label
+    return text
+
+
+def _columns(trend: SignalTrend, axis: _Axis) -> list[_Column]:
+    longest_s = max((len(signal.samples) for signal in trend.signals if signal is not None), default=0)
+    columns = []
+    for index in axis.batches:
+        style = "warn" if trend.directions[index] else "accent"
+        values = _resample(trend.signals[index], longest_s, axis.batch_cells)
+        columns += [_Column(value, style) for value in values]
+    return columns
+
+
+def _resample(signal: Signal | None, longest_s: int, cells: int) -> list[float | None]:
+    """Spread a batch over `cells` columns, on a scale on which a batch of `longest_s` seconds leaves one free."""
+    if signal is None:
+        return [None] * cells
+    if cells < SAMPLED_CELLS_MIN:
+        return [signal.value] * cells
+    edges = [cell * longest_s // (cells - 1) for cell in range(cells)]
+    periods = (signal.samples[start : max(start + 1, stop)] for start, stop in pairwise(edges))
+    return [*(max((sample for sample in period if sample is not None), default=None) for period in periods), None]
+
+
+def _draw(columns: Sequence[_Column], baseline: float | None, cells: int, height: int, *, ascii: bool) -> list[Row]:
+    """Draw bars from the top row down. Zero is the lowest bar, and a missing value is blank."""
+    values = [value for value in (0.0, baseline, *(column.value for column in columns)) if value is not None]
+    lowest = min(values)
+    extent = max(values) - lowest or 1.0
+
+    def steps(value: float | None) -> int:
+        """Return a bar's height. The top step stays empty, so that a chart does not touch the one above it."""
+        return 0 if value is None else 1 + ceil((value - lowest) / extent * (height * _STEPS - 2))
+
+    glyphs = BARS_ASCII if ascii else BARS
+    baseline_row = (steps(baseline) - 1) // _STEPS if height > 1 else -1
+    padded = [*columns, *[_Column(None, "")] * (cells - len(columns))]
+    lines: list[Row] = []
+    for row in reversed(range(height)):
+        empty = ("─", "axis") if row == baseline_row else (" ", "")
+        fills = (min(_STEPS, steps(column.value) - row * _STEPS) for column in padded)
+        lines.append(
+            tuple(
+                (glyphs[fill], column.style) if fill > 0 else empty for fill, column in zip(fills, padded, strict=True)
+            )
+        )
+    return lines

@@ -1,0 +1,27 @@
+"""The EVIDENCE pane and dialog of the on-call console: the log lines that the trainee has pinned."""
+
+from __future__ import annotations
+
+from tui.modes.drill.view import DrillView
+from tui.state import Row, UiState
+from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.spans import fit, wrap_to_rows
+
+NO_PINS = "No pins. Press e on a log line to pin it."
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    return fit(blocks_around(blocks(view, width), 0, height, "p"), width, height, ascii=ui.ascii)
+
+
+def blocks(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:
+    """Render each pin with its reference and text. The pin at the index `selected` has the cursor."""
+    if not view.pins:
+        return [wrap_to_rows(NO_PINS, width - 2, "dim", " ")]
+    result = []
+    for index, (target, text) in enumerate(view.pins.items()):
+        lead, style = ("▸★ ", "text+cursor") if index == selected else (" ★ ", "text")
+        result.append(
+            wrap_to_rows(f"{target}  {text or '(whole file)'}", width - 2, style, lead, "accent", lines_max=6)
+        )
+    return result

@@ -1,0 +1,33 @@
+"""The SERVICE pane and dialog of the on-call console: the service's components and their dependencies."""
+
+from __future__ import annotations
+
+from scenarios.drill.overview import describe_component
+from tui.modes.drill.view import DrillView
+from tui.state import Row, UiState
+from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.spans import fit, wrap_to_rows
+
+PARAGRAPH_LINES_MAX = 8
+
+
+def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    return fit(blocks_around(blocks(view, width), 0, height, "o"), width, height, ascii=ui.ascii)
+
+
+def blocks(view: DrillView, width: int) -> list[list[Row]]:
+    """Render the description of the service, and then each component with the components that it calls."""
+    service = view.service
+    description: list[Row] = [((f" {service.name}", "title"),)]
+    for text in filter(None, (service.summary, view.objective and f"Objective: {view.objective}.")):
+        description += wrap_to_rows(text, width - 2, "text", " ", lines_max=PARAGRAPH_LINES_MAX)
+    result = [[*description, ()]]
+    for component in service.components:
+        calls = f" → {', '.join(component.calls)}" if component.calls else ""
+        result.append(
+            [
+                *wrap_to_rows(calls.strip(), width - 2, "text", f" {component.name} ", "accent"),
+                *wrap_to_rows(describe_component(component), width - 2, "dim", "   ", lines_max=PARAGRAPH_LINES_MAX),
+            ]
+        )
+    return result
