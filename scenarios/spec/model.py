@@ -279,7 +279,7 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
         raise UsageError("\n".join(map(str, checked.problems)))
     return msgspec.structs.replace(
         spec,
-        scenario=msgspec.structs.replace(spec.scenario, title=spec.scenario.title or spec.slug),
+        scenario=msgspec.structs.replace(spec.scenario, title=" ".join(spec.scenario.title.split()) or spec.slug),
         drill=spec.drill.completed() if spec.has_drill else spec.drill,
         processes=numbered_processes(spec.processes),
         faults=split_by_target(spec.faults, _numbered(spec)),

@@ -162,7 +162,7 @@ def _describe(kind: types.Type) -> str:
         case types.StructType() | types.DictType():
             return "a table"
         case types.VarTupleType(item_type=types.StructType()):
-            return "an array of tables, each with a header in double brackets"
+            return "an array of [[tables]]"
         case types.VarTupleType():
             return "an array of strings" if isinstance(kind.item_type, types.StrType) else "an array"
         case types.TupleType():

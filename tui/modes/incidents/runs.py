@@ -22,7 +22,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.catalog import CatalogEntry as ListedIncident
-from scenarios.catalog import errors_of_unlisted, find_entry, list_entries, scan_specs
+from scenarios.catalog import errors_of_unlisted, find_entry, list_entries, scan_packs, scan_specs
 from scenarios.drill.effects import load_minimal_fix
 from scenarios.original_reports import load_report_rows
 from scenarios.records import Records, RecordsDamaged
@@ -117,14 +117,18 @@ class IncidentRuns:
     # ---- catalog and stored runs ------------------------------------------------------------------------------------
 
     def publish_preliminary_catalog(self) -> None:
-        """Publish a catalog without specs or verdicts, to display until `load_catalog` finishes."""
+        """Publish a catalog without specs or verdicts, to display until `load_catalog` finishes.
+
+        It includes the packs, because the selection moves off an incident that is not in the catalog.
+        """
         if not self.view.catalog:
+            rows = (*load_report_rows(), *(entry.row for entry in scan_packs()[0]))
             self.publish(
                 replace(
                     self.view,
                     catalog=tuple(
                         build_catalog_entry(ListedIncident(row, None), self._runs_dir, spec_loaded=False)
-                        for row in load_report_rows()
+                        for row in rows
                     ),
                 )
             )
