@@ -281,6 +281,12 @@ def rate_setting(effects: Effects | None, *settings: str) -> tuple[Rating | None
     return None, ""
 
 
+def was_clean_with(log: DrillLog, setting: str) -> bool:
+    """Return whether a batch of the incident started with `SETTING=VALUE` and was clean."""
+    name, _, value = setting.partition("=")
+    return any(batch.clean and batch.settings.get(name) == value for batch in log.valid_affected)
+
+
 def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
     """Return the score's assessment of a change, and its measured effect on its own; "" if neither is known."""
     assessed = [
@@ -289,7 +295,9 @@ def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
         if drill.log.actions[change.action] is record
     ]
     rating, served_note = rate_setting(drill.effects, record.action.argument)
-    if rating is Rating.PART_OF_FIX:
+    if rating is Rating.WORSENS and was_clean_with(drill.log, record.action.argument):
+        assessed.append(f"no impact with this drill's other settings, but on its own: {rating.text}")
+    elif rating is Rating.PART_OF_FIX:
         assessed.append(rating.text)
     elif rating is not None:
         assessed.append(f"on its own: {rating.text}{f' ({served_note})' if served_note else ''}")
@@ -396,7 +404,7 @@ def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
         return "no request batch produced a valid result during the incident" if began else "none recorded"
     impacted = impacted_batches(log)
     meter = ImpactMeter.for_drill(log, drill)
-    text = meter.describe(impacted) if impacted else "none recorded"
+    text = meter.describe(impacted) if impacted else "none in the batches with a valid result"
     if impacted and log.alerts:
         ack_target_s, recovery_target_s = _targets(log, drill)
         target = f"{ack_target_s if log.rules == 1 else recovery_target_s:.0f} s after the page"

@@ -22,7 +22,7 @@ from tui.cli.wrapping import columns, wrap_words
 
 CsvRow = dict[str, str | float | None]
 
-_LEGEND = "TTA, TTM: time from the page to acknowledge and to mitigate (medians in averages)."
+_LEGEND = "TTA, TTM: time to acknowledge and to mitigate, from the page."
 _SHORT_PART_NAMES = {"recovery": "recov", "diagnosis": "diag", "evidence": "evid", "communication": "comms"}
 _CSV_COLUMNS = (
     "row",
@@ -109,12 +109,13 @@ def _exercise_lines(results: Sequence[Result]) -> Iterator[str]:
         score = result.drill.score
         total = "–" if score.unscored_reason else str(score.total)
         penalty = _penalty_points(result.drill)
+        points = [f"{score.parts[part]:g}" if part in score.max_points else "–" for part in parts]
+        points.append(f"−{penalty:g}" if penalty else "0")
         rows.append(
             (
                 result.person,
                 f"{total}*" if exclusion_reason(result.drill) else total,
-                *(f"{score.parts[part]:g}" if part in score.max_points else "–" for part in parts),
-                f"−{penalty:g}" if penalty else "0",
+                *(["–"] * len(points) if score.unscored_reason else points),
                 _seconds(score.times.acknowledge_s),
                 _seconds(score.times.recover_s),
             )

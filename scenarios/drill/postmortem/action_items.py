@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief import rate_setting
+from scenarios.drill.debrief import rate_setting, was_clean_with
 from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import Assessment
@@ -141,6 +141,8 @@ def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> st
         was_harmful = _assessment(facts, setting) is Assessment.HARMFUL
         return f"{setting} increased the impact in this drill; test it first." if was_harmful else ""
     measured = f"On its own, {setting} worsens the impact{f' ({served_note})' if served_note else ''}"
+    if was_clean_with(facts.log, setting):
+        return f"{measured}. It caused no impact here only because of the other settings in effect."
     if not effects.minimal_fix:
         return f"{measured}, so use it only after the root cause is fixed."
     if in_effect.issuperset(effects.minimal_fix):

@@ -100,7 +100,7 @@ def _status(facts: IncidentFacts) -> str:
     if not facts.log.valid_affected:
         status = "not observed"
     elif not facts.impacted:
-        status = "no impact"
+        status = "no impact measured"
     elif facts.resolved_s is not None:
         status = "resolved"
     elif facts.recovery_batches:
@@ -128,9 +128,12 @@ def _summary(facts: IncidentFacts) -> Iterator[str]:
 
 def _summarize_impact(facts: IncidentFacts) -> str:
     if not facts.impacted:
-        return "No customer impact was recorded."
-    duration = format_duration(facts.impact_duration_s)
-    return f"The impact lasted {duration}: {facts.meter.describe(facts.impacted)}."
+        text = "No customer impact was measured."
+    else:
+        text = f"The impact lasted {format_duration(facts.impact_duration_s)}: {facts.meter.describe(facts.impacted)}."
+    if facts.unmeasured:
+        text += f" This excludes {format_count(len(facts.unmeasured), 'run')} without a valid result."
+    return text
 
 
 def _summarize_outcome(facts: IncidentFacts) -> str:
@@ -162,23 +165,22 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
     if impacted := facts.impacted:
         began = facts.format_time(impacted[0].began_s)
         ended = facts.format_time(impacted[-1].ended_s)
+        measured = format_count(len(facts.log.valid_affected), "batch", "batches")
         ongoing = ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected[-1] else ""
         items += [
             f"Total: {facts.meter.describe(impacted)}",
             f"Duration: {format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
-            f"Extent: {format_batches(impacted)}, out of "
-            f"{format_count(len(facts.log.valid_affected), 'batch', 'batches')} of requests since the incident began",
+            f"Extent: {len(impacted)} of {measured} of requests during the incident ({format_batches(impacted)})",
         ]
         if facts.meter == ImpactMeter() and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
             missing = f" This drill's log has no count of {unit.many}." if unit is not None else ""
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
-        items.append("None recorded")
-    if invalid := [batch for batch in facts.log.batches if batch.affected and batch.invalid]:
-        items.append(
-            f"Not counted: {format_count(len(invalid), 'run')} without a valid result ({format_batches(invalid)})"
-        )
+        items.append("Total: none measured")
+    if facts.unmeasured:
+        runs = format_count(len(facts.unmeasured), "run")
+        items.append(f"Not counted: {runs} without a valid result ({format_batches(facts.unmeasured)})")
     if facts.spec.report.task:
         items.append(f"Service objective: {facts.spec.report.task}")
     yield _bullets(map(escape_markdown, items))
@@ -217,7 +219,8 @@ def _root_cause(facts: IncidentFacts) -> Iterator[str]:
     if facts.spec.drill.key_evidence:
         items.append(as_sentence(f"Key signal: {facts.spec.drill.key_evidence}"))
     if score.correct_details:
-        items.append(f"{facts.log.rubric.detail_question} {format_details(score.correct_details)}")
+        question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
+        items.append(f"{question}{mark} Answer: {format_details(score.correct_details)}.")
     if not score.diagnosis:
         items.append("The responder submitted no diagnosis.")
     elif score.is_diagnosis_correct:
@@ -238,10 +241,11 @@ def _detection(facts: IncidentFacts) -> Iterator[str]:
         return
     first, *later = list_pages(facts.log)
     items = [describe_alert(first.name, first.message)]
-    if facts.impacted:
-        delay_s = -facts.offset_s(facts.impacted[0].began_s)
-        relation = "after" if delay_s >= 0 else "before"
-        items.append(f"Time to detect: {format_duration(abs(delay_s))} {relation} the first batch with impact started")
+    for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
+        delay_s = -facts.offset_s(onset.began_s)
+        delay = f"{format_duration(abs(delay_s))} {'after' if delay_s >= 0 else 'before'}"
+        which = "a run of the incident without a valid result" if onset.invalid else "the first batch with impact"
+        items.append(f"Time to detect: {delay} the start of {which} (batch {onset.number})")
     if others := dict.fromkeys(alert.name for alert in later if alert.name != first.name):
         items.append(f"Further alerts: {', '.join(others)}")
     yield _bullets(map(escape_markdown, items))

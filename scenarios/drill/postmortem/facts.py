@@ -30,6 +30,7 @@ class IncidentFacts:
 
     Attributes:
         impacted: The batches with customer impact.
+        unmeasured: The batches of the incident that have no valid result.
         page_s: When the first alert fired, if one did.
         recovery_batches: The final run of clean batches, if it is long enough to count as recovery.
     """
@@ -41,6 +42,7 @@ class IncidentFacts:
         self.is_lab = log.plan.slug == LAB
         self.meter = ImpactMeter.for_drill(log, spec.drill)
         self.impacted = impacted_batches(log)
+        self.unmeasured = [batch for batch in log.batches if batch.affected and batch.invalid]
         self.page_s = log.alerts[0].at_s if log.alerts else None
         since_s = recovered_since(log.valid_affected)
         self.recovery_batches = [

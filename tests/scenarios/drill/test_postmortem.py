@@ -108,8 +108,14 @@ def test_status_follows_the_last_batches(pattern: str, status: str, is_ongoing: 
 def test_unserved_requests_and_invalid_batches_are_stated() -> None:
     impact = sections(build_drill("..✖!½"))["Impact"]
     assert "Total: 15 orders charged twice, at worst 50% of requests served" in impact
-    assert "Extent: batches 3, 5, out of 2 batches" in impact
+    assert "Extent: 2 of 2 batches of requests during the incident (batches 3, 5)" in impact
     assert "Not counted: 1 run without a valid result (batch 4)" in impact
+
+
+def test_detection_counts_from_an_unmeasured_batch_that_precedes_the_impact() -> None:
+    found = sections(build_drill("..!✖"))
+    assert "3 s after the start of a run of the incident without a valid result (batch 3)" in found["Detection"]
+    assert "excludes 1 run" in found["Summary"]
 
 
 def test_violations_outside_the_business_unit_are_not_reported_as_no_impact() -> None:
@@ -229,6 +235,13 @@ def test_recommended_setting_that_is_harmful_alone_is_explained(fields: dict[str
     (item,) = (item for item in follow_ups(drill) if "merge=checked" in item.settings)
     assert "On its own, merge=checked worsens the impact" in item.text
     assert all(setting in item.text for setting in drill.effects.minimal_fix)
+
+
+def test_setting_that_is_harmful_alone_but_worked_in_the_drill_is_explained() -> None:
+    found = sections(build_drill("..✖✖✓✓", (25, Verb.MITIGATE, "merge=checked"), slug="hll-bad-merge"))
+    assert "with this drill's other settings" in found["What was tried"]
+    assert "because of the other settings" in found["Action items"]
+    assert "must come first" not in found["Action items"]
 
 
 def test_remedy_without_settings_is_not_listed_as_open() -> None:
