@@ -399,7 +399,10 @@ def _read_pack(directory: Path) -> CatalogEntry:
     try:
         spec = _parse_cached(read_spec_text(file), display_path(file))
     except UsageError as error:
-        row = ReportRow(0, suggest_slug(directory.name), CUSTOM_FAMILY, "", OriginalReport(display_path(directory)))
+        named = (slug for slug, path in REGISTRY.named.items() if path == directory)  # edited since it was named
+        row = ReportRow(
+            0, next(named, suggest_slug(directory.name)), CUSTOM_FAMILY, "", OriginalReport(display_path(directory))
+        )
         hint = f"; run `faultline validate {shlex.quote(display_path(directory))}`" if "\n" in str(error) else ""
         return CatalogEntry(row, None, _first_error(error) + hint, directory)
     info = msgspec.structs.replace(spec.scenario, n=0)

@@ -24,7 +24,7 @@ def variant_name(variant: str) -> str:
     return "fixed" if variant == "canonical" else variant
 
 
-def format_number(number: int) -> str:
+def format_incident_number(number: int) -> str:
     """Format an incident's number as two characters. An incident of a pack has the number 0, shown as a dash."""
     return f"{number:02}" if number else "--"
 

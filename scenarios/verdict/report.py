@@ -25,7 +25,7 @@ from scenarios.faults.log import comparable_log
 from scenarios.metamorphic import MetamorphicCase
 from scenarios.original_reports import ReportRow
 from scenarios.records import Records
-from scenarios.records.outcome import Outcome, fault_name, format_number, variant_name
+from scenarios.records.outcome import Outcome, fault_name, format_incident_number, variant_name
 from scenarios.spec.faults import Fault
 from scenarios.spec.model import IncidentSpec, OriginalReport
 from scenarios.spec.parts import DurationSpec
@@ -167,7 +167,7 @@ def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Map
             family = row.family
             lines.append(family)
         latest_verdicts = _format_latest(entry, last.get(row.slug, {}))
-        lines.append(f"  {format_number(row.n)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
+        lines.append(f"  {format_incident_number(row.n)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
         lines.append(f"     {entry.title}")
         if entry.pack is not None and not entry.error:
             lines.append(f"     {entry.pack}")
@@ -230,7 +230,7 @@ def format_spec(spec: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
     info = spec.scenario
     facts = filter(None, (info.family, info.mechanism, f"time limit {info.duration_s:g} s"))
-    lines = [f"{format_number(info.n)} {info.title}", f"   {' · '.join(facts)}"]
+    lines = [f"{format_incident_number(info.n)} {info.title}", f"   {' · '.join(facts)}"]
     if info.summary:
         lines += ["", _paragraph(info.summary)]
     if report := _format_report(spec.report):

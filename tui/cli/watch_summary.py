@@ -14,7 +14,7 @@ from scenarios.catalog import find_entry
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.watch.run_view import RunView
-from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE
 from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
 from tui.modes.incidents.runs import STOPPED_EARLY, build_incident_details
 from tui.modes.incidents.view import SIDES
@@ -46,7 +46,8 @@ def summarize_session(slug: str, latest_runs: Mapping[tuple[str, str], RunView])
 
 def _summarize_pair(slug: str, broken: Outcome, fixed: Outcome) -> tuple[list[str], int]:
     catalog_entry = find_entry(slug)
-    assert catalog_entry.spec is not None, "an incident that ran has a spec"
+    if catalog_entry.spec is None:  # the spec was edited after the runs
+        return [format_run(broken), format_run(fixed), f"✗ {catalog_entry.error}"], USAGE
     if why_not_comparable := build_incident_details(catalog_entry).why_not_comparable(broken, fixed):
         lines = [
             format_run(broken),

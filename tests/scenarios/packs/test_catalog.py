@@ -6,16 +6,22 @@ import json
 import os
 import shutil
 import sys
+import time
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from scenarios import catalog
+from scenarios.drill.history import DAY_S, save
 from scenarios.drill.selection import pick_incident
 from scenarios.packs.code import import_pack_module
-from tests.scenarios.packs.samples import ROOT, edit, write_minimal
+from tests.scenarios.drill.test_history import drill
+from tests.scenarios.packs.samples import ROOT, edit, write_minimal, write_template
 from tui.cli import run
 from tui.cli.incident_options import complete_incident
+from tui.cli.user_paths import drills_home
+from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 
 def listed(capsys, code=0):
@@ -145,3 +151,29 @@ def test_listing_and_the_current_directory_run_no_pack_code(tmp_path, monkeypatc
     assert not marker.exists()
     catalog.load_incident("tiny")
     assert marker.exists()
+
+
+@pytest.mark.parametrize("slug", ["shop", "./shop", "{cwd}/shop"])
+def test_drill_results_run_no_pack_code(slug, tmp_path, monkeypatch):
+    marker = tmp_path / "marker"
+    edit(write_template("shop") / "oracle.py", "def check", f"open({str(marker)!r}, 'w').close()\ndef check")
+    saved = drill(time.time() / DAY_S, "stale-lock-holder")
+    log = replace(saved.log, plan=replace(saved.log.plan, slug=slug.format(cwd=tmp_path)))
+    result = str(save(tmp_path / "results", replace(saved, log=log)))
+    home = drills_home()
+    home.mkdir()
+    shutil.copy(result, home)
+    for arguments in ([], [result], ["--score", result], ["--json", result], ["--postmortem", result], ["--due"]):
+        assert run(["drills", *arguments]) in (0, 2)
+    assert not marker.exists()
+    assert run(["validate", "./shop"]) == 0
+    assert marker.exists()
+
+
+def test_dashboard_lists_a_pack_before_the_catalog_has_loaded(tmp_path):
+    slug = catalog.resolve_incident(str(write_minimal("a")))
+    runs = IncidentRuns(tmp_path, lambda view: None, lambda text, is_error: None, RunDefaults())
+    runs.publish_preliminary_catalog()
+    runs.select(slug)
+    assert runs.view.catalog[-1].slug == runs.view.incident.short_name == "tiny"
+    assert [answer.text for answer in runs.view.incident.questions.fixes] == ["Set bug=false"]

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from scenarios.records.outcome import format_number
+from scenarios.records.outcome import format_incident_number
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import CatalogEntry, IncidentView
 from tui.shell import reducer as r
@@ -48,7 +48,7 @@ class IncidentSearch:
 
 
 def _matches(entry: CatalogEntry, words: list[str]) -> bool:
-    text = f"{format_number(entry.number)} {entry.slug} {entry.family} {entry.title} {entry.mechanism}".lower()
+    text = f"{format_incident_number(entry.number)} {entry.slug} {entry.family} {entry.title} {entry.mechanism}".lower()
     return all(word in text for word in words)
 
 

@@ -5,12 +5,12 @@ A run that ended without a verdict is shown next to the previous verdict and doe
 
 from __future__ import annotations
 
-from scenarios.records.outcome import format_number
+from scenarios.records.outcome import format_incident_number
 from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import fit, pad, window_around
+from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
 NAME_CELLS = 30
 VERDICT_CELLS = 15  # "VACUOUS, ERROR"
@@ -63,10 +63,11 @@ def _state_by_side(running_view: IncidentView) -> dict[str, str]:
 def _line(entry: CatalogEntry, width: int, running: dict[str, str], *, is_selected: bool) -> list[Span]:
     highlight = "+cursor" if is_selected else ""
     mark = ("▸", "cursor") if is_selected else ("▶", "accent") if running else (" ", "")
-    spans: list[Span] = [mark, (f"{format_number(entry.number)} ", f"axis{highlight}")]
+    spans: list[Span] = [mark, (f"{format_incident_number(entry.number)} ", f"axis{highlight}")]
     spans.append((entry.slug, f"{'title' if entry.implemented else 'dim'}{highlight}"))
     if width < NAME_CELLS + 2 * VERDICT_CELLS:
         return spans
+    spans = list(clip(spans, NAME_CELLS - 1))
     if not entry.implemented:
         pad(spans, NAME_CELLS)
         return [*spans, ("invalid spec", "bad") if entry.spec_error else ("not implemented", "faint")]

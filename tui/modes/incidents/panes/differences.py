@@ -186,7 +186,9 @@ def _describe_fix(
 ) -> list[list[Span]]:
     """Render each setting of the fix with its description."""
     descriptions = (
-        f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(help_by_setting[name].split())}"
+        f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(help_by_setting[name].split())}".removesuffix(
+            ": "
+        )
         for name in minimal_fix
     )
     return [

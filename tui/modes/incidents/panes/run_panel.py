@@ -77,7 +77,9 @@ def _preview(view: IncidentView, side: str, width: int, height: int) -> list[Row
         minimal_fix = view.incident.minimal_fix
         fixes = [setting for setting in view.incident.settings if setting.broken != setting.fixed]
         fixes.sort(key=lambda setting: f"{setting.name}={setting.fixed}" not in minimal_fix)
-        paragraphs = [f"{setting.name}={setting.fixed}: {' '.join(setting.help.split())}" for setting in fixes]
+        paragraphs = [
+            f"{setting.name}={setting.fixed}: {' '.join(setting.help.split())}".removesuffix(": ") for setting in fixes
+        ]
         min_paragraphs = 1  # the settings are independent, and the minimal fix is listed first
     for kept in range(len(paragraphs), min_paragraphs - 1, -1):
         lines = [
@@ -330,4 +332,5 @@ def _has_style(run: RunView, name: str, style: str) -> bool:
 def _record_counts(run: RunView) -> list[list[Span]]:
     """Render the record counts by kind, for an incident that defines no table or diagram."""
     counts = sorted((key, count) for key, count in run.record_counts.items() if not key.startswith("trace/"))
+    counts = counts or sorted(run.record_counts.items())  # traces are shown only if there is nothing else
     return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]
