@@ -43,7 +43,9 @@ ALLOWED = {
     "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/watch/reducer.py: goes on",
-        "tui/cli/check_report.py",  # the keys of `passed_over`, which are released in JSON
+        # Parts of the keys of `passed_over`, which are released in JSON.
+        "tui/cli/check_report.py: fields called ",
+        "tui/cli/check_report.py: , so that the lines' order counts",
     ),
     "converts units and symbols in finished text for display or speech": (
         "cluster/telemetry/durations.py",

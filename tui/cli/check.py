@@ -1,4 +1,4 @@
-"""`faultline check HISTORY…`: check client histories for linearizability and show a small counterexample.
+"""`faultline check HISTORY…`: check client histories for consistency anomalies and show a small counterexample.
 
 A *history* is a log of client operations with their invocations and results. It is read from a text file, from standard
 input, or from a lab recording, which is recognized by the magic bytes `MARK`.
@@ -10,7 +10,7 @@ import gc
 import shutil
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -26,6 +26,10 @@ from cluster.check.initial_values import UNSTATED, parse_initial_value
 from cluster.check.models import State
 from cluster.check.operations import MODELS, Operations, build_operations, build_operations_streaming
 from cluster.check.witness import build_witness
+from cluster.check.workloads import consistency
+from cluster.check.workloads.loading import detect_workload, load_operations, peek_is_workload
+from cluster.check.workloads.registry import WORKLOADS, check_workload
+from cluster.check.workloads.result import Verdict
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.recording_format import MARK
 from cluster.text.input_files import read_input, starts_with
@@ -33,16 +37,28 @@ from cluster.text.input_limits import HISTORY_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text, mask_controls
 from tui.cli.check_progress import Progress
 from tui.cli.check_report import build_json_report, format_details, format_verdict
+from tui.cli.check_workload_report import WorkloadReport
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 from tui.cli.witness_diagram import WIDTH
 
-EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
+EXIT_CODES = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION, Verdict.VALID: GOOD, Verdict.INVALID: VIOLATION}
+_REGISTER_WORKLOAD = "lin-kv"
 _JEPSEN_MAGIC = b"JEPSEN"  # magic bytes of test.jepsen
 # Files in a Jepsen store directory, in order of preference.
 _JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
 _WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
 
 EPILOG = """\b
+The workload is detected from the operation names:
+  lin-kv                 read, write, cas: linearizability
+  txn-list-append        txn [[:append k v] [:r k [v]]]: isolation
+  txn-rw-register        txn [[:w k v] [:r k v]]: isolation
+  broadcast, g-set       broadcast or add, read: no lost elements
+  g-counter, pn-counter  add, read: the final sum
+  kafka                  send, poll: no lost or reordered messages
+  echo, unique-ids       echo; generate
+
+\b
 A history is linearizable if every operation appears to take effect
 atomically at some instant between its request and its response.
 
@@ -63,7 +79,7 @@ Each operation has two records: invoke, then one of these results:
   info   the outcome is unknown, as after a timeout
 
 \b
-Operations by model:
+Operations of lin-kv, by model:
   register   read, write, cas [expected new]
   kv         the same, plus get, put, append, delete
 
@@ -91,16 +107,31 @@ the verdict is "unknown" and the report suggests a value for --initial: a number
 
 \b
 Exit codes (with several histories, the order of precedence is 1, 2, 3):
-  0  linearizable
-  1  not linearizable
+  0  linearizable or valid
+  1  not linearizable or invalid
   2  malformed history
-  3  unknown
+  3  unknown or vacuous
   4  out of memory or internal error
 """
 
 
 @click.command("check", epilog=EPILOG)
 @click.argument("histories", metavar="HISTORY...", nargs=-1, required=True, type=click.Path(allow_dash=True))
+@click.option(
+    "-w",
+    "--workload",
+    type=click.Choice([_REGISTER_WORKLOAD, *WORKLOADS], case_sensitive=False),
+    metavar="NAME",
+    help="Workload, as listed below.  [default: detected]",
+)
+@click.option(
+    "--consistency",
+    "--consistency-models",
+    "models",
+    metavar="MODELS",
+    help=f"Comma-separated consistency models for transactions: {', '.join(consistency.MODELS)}.  "
+    f"[default: {consistency.DEFAULT_MODEL}]",
+)
 @click.option(
     "--model",
     type=click.Choice(list(MODELS), case_sensitive=False),
@@ -131,9 +162,16 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
     help="Print the report as JSON. Multiple histories are combined in one document under `histories`.",
 )
 def command(
-    histories: tuple[str, ...], model: str | None, name: str | None, steps: int, initial: str | None, as_json: bool
+    histories: tuple[str, ...],
+    model: str | None,
+    name: str | None,
+    steps: int,
+    initial: str | None,
+    as_json: bool,
+    workload: str | None = None,
+    models: str | None = None,
 ) -> int:
-    """Check client histories for linearizability."""
+    """Check client histories for consistency anomalies."""
     options = CheckOptions(
         model or "",
         name or "",
@@ -141,6 +179,8 @@ def command(
         UNSTATED if initial is None else parse_initial_value(initial),
         as_json,
         len(histories) > 1,
+        workload or (_REGISTER_WORKLOAD if model else ""),
+        () if models is None else consistency.parse_consistency(models),
     )
     if len(histories) == 1:
         code, report = _check_and_print(histories[0], options)
@@ -175,6 +215,8 @@ class CheckOptions(NamedTuple):
         initial: The initial value of every key, or `UNSTATED` if the user gave none.
         has_several_histories: Whether several histories are checked. A multi-line report then ends with an empty
             line.
+        workload: The name of the workload, or "" to detect it.
+        consistency: The models of `--consistency`, if any.
     """
 
     model: str
@@ -183,29 +225,105 @@ class CheckOptions(NamedTuple):
     initial: State
     as_json: bool
     has_several_histories: bool
+    workload: str = ""
+    consistency: tuple[str, ...] = ()
+
+
+class _Input(NamedTuple):
+    """An opened history. `skipped` is filled as the entries are read."""
+
+    path: str
+    entries: Iterator[HistoryEntry]
+    skipped: SkipReasons
+    is_recording: bool
+    parser: Iterator[HistoryEntry]  # the source of `entries`
+
+    def close(self) -> None:
+        """Free the text of a partly read history."""
+        if isinstance(self.parser, Generator):
+            self.parser.close()
+
+    @property
+    def source(self) -> str:
+        return _source_name(self.path)
+
+
+def _source_name(history: str) -> str:
+    return "standard input" if history == "-" else history
 
 
 def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str, Any]]:
     """Check one history and return the exit code and the JSON report. Raise `UsageError` for malformed input.
 
-    Without `--json`, print the text report and return an empty dict. The verdict is printed before the counterexample
-    (the *witness*) is built, which can be slow.
+    Without `--json`, print the text report and return an empty dict.
     """
     started = time.perf_counter()
-    source = "standard input" if history == "-" else history
+    source = _source_name(history)
     progress = Progress(source)
     try:
+        skipped = SkipReasons()
         with _without_garbage_collection():
-            operations, is_recording = _load_operations(history, options, progress)
-        # A lab begins with an empty store.
-        initial = None if is_recording and options.initial == UNSTATED else options.initial
-        result = check_history(operations, options.steps, initial, progress.checker_callback(operations.count))
+            parser, is_recording = _read_entries(history, options.format, skipped)
+        records = parser
+        if options.workload:
+            is_workload = options.workload != _REGISTER_WORKLOAD
+        else:
+            is_workload, records = peek_is_workload(records)
+        check = _check_workload if is_workload else _check_registers
+        return check(_Input(history, records, skipped, is_recording, parser), options, progress, started)
     except (Malformed, TextDecodeError) as error:
         raise UsageError(f"{source}:{error.line}: {error.reason}") from None
     except MemoryError:
         raise EnvironmentFailed(f"{source}: not enough memory to check this history") from None
     finally:
         progress.end()
+
+
+def _reject_unused_options(source: str, workload: str, options: CheckOptions) -> None:
+    """Raise `UsageError` for an option that would have no effect on this workload."""
+    if options.consistency and (workload not in WORKLOADS or "txn" not in WORKLOADS[workload].functions):
+        raise UsageError(f"{source}: --consistency applies only to transactions, not to workload {workload}: omit it")
+    if workload != _REGISTER_WORKLOAD and (options.model or options.initial != UNSTATED):
+        option = "--model" if options.model else "--initial"
+        raise UsageError(f"{source}: {option} applies only to registers, not to workload {workload}: omit it")
+
+
+def _check_workload(
+    history: _Input, options: CheckOptions, progress: Progress, started: float
+) -> tuple[int, dict[str, Any]]:
+    with _without_garbage_collection():
+        operations = load_operations(progress.track_reading(history.entries), history.skipped)
+        workload = options.workload or detect_workload(operations)
+        _reject_unused_options(history.source, workload, options)
+        progress.report_checking(len(operations))
+        result = check_workload(workload, operations, options.consistency)
+    progress.end()
+    elapsed_ms = round((time.perf_counter() - started) * 1_000, 3)
+    report = WorkloadReport(workload, len(operations), result, dict(history.skipped), elapsed_ms)
+    code = EXIT_CODES.get(result.verdict, UNKNOWN)
+    if options.as_json:
+        return code, report.build_document()
+    lines = report.format_lines(history.source, _report_width())
+    _print_lines([*lines, ""] if options.has_several_histories else lines)
+    return code, {}
+
+
+def _print_lines(lines: list[str]) -> None:
+    print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
+
+
+def _check_registers(
+    history: _Input, options: CheckOptions, progress: Progress, started: float
+) -> tuple[int, dict[str, Any]]:
+    """Check linearizability. The verdict is printed before the *witness* is built, which can be slow."""
+    source = history.source
+    _reject_unused_options(source, _REGISTER_WORKLOAD, options)
+    with _without_garbage_collection():
+        operations = _load_registers(history, options, progress)
+    # A lab begins with an empty store.
+    initial = None if history.is_recording and options.initial == UNSTATED else options.initial
+    result = check_history(operations, options.steps, initial, progress.checker_callback(operations.count))
+    progress.end()
     elapsed_ms = round((time.perf_counter() - started) * 1_000, 3)
     if not options.as_json:
         print(mask_controls(format_verdict(source, operations, result, elapsed_ms)), flush=True)
@@ -214,7 +332,7 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
         lines = format_details(operations, result, witnesses, _report_width(), options.has_several_histories)
         if lines and options.has_several_histories:
             lines.append("")
-        print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
+        _print_lines(lines)
     report = build_json_report(operations, result, witnesses, elapsed_ms) if options.as_json else {}
     return EXIT_CODES.get(result.verdict, UNKNOWN), report
 
@@ -242,17 +360,17 @@ def _report_width() -> int:
 # ---- input ----------------------------------------------------------------------------------------------------------
 
 
-def _load_operations(history: str, options: CheckOptions, progress: Progress) -> tuple[Operations, bool]:
-    """Load a history. Return its operations and whether it came from a lab recording."""
-    skipped = SkipReasons()
-    records, is_recording = _read_entries(history, options.format, skipped)
-    if not is_recording and Path(history).is_file():  # a regular file can be reread if the fast path fails
+def _load_registers(history: _Input, options: CheckOptions, progress: Progress) -> Operations:
+    records = history.entries
+    skipped = history.skipped
+    if not history.is_recording and Path(history.path).is_file():  # a regular file can be reread if the fast path fails
         operations = build_operations_streaming(progress.track_reading(records), options.model, skipped)
         if operations is not None:
-            return operations, is_recording
+            return operations
+        history.close()
         skipped = SkipReasons()
-        records, _ = _read_entries(history, options.format, skipped)
-    return build_operations(progress.track_reading(records), options.model, skipped), is_recording
+        records, _ = _read_entries(history.path, options.format, skipped)
+    return build_operations(progress.track_reading(records), options.model, skipped)
 
 
 def _read_entries(history: str, format_name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:

@@ -50,6 +50,9 @@ class Progress:
 
         return report
 
+    def report_checking(self, operations: int) -> None:
+        self._report(f"checking {operations:,} operations")
+
     def end(self) -> None:
         """Erase the progress line from the terminal."""
         if self._line_shown:

@@ -44,13 +44,16 @@ _SEPARATE_FILES_HINT = (
 
 def format_verdict(source: str, operations: Operations, result: HistoryResult, elapsed_ms: float) -> str:
     """Format the first line of the report: the verdict and the size of the history."""
-    elapsed = f"{elapsed_ms:.0f} ms" if elapsed_ms < 10_000 else f"{elapsed_ms / 1_000:.0f} s"
-    size = f"{_format_count(operations.count, 'operation')} on {_format_count(len(operations.by_key), 'key')}"
-    details = f"{size}, model {operations.model}, {elapsed}"
+    size = f"{format_count(operations.count, 'operation')} on {format_count(len(operations.by_key), 'key')}"
+    details = f"{size}, model {operations.model}, {format_elapsed(elapsed_ms)}"
     return f"{source}: {result.verdict.upper().replace('-', ' ')}  ({details})"
 
 
-def _format_count(count: int, noun: str) -> str:
+def format_elapsed(elapsed_ms: float) -> str:
+    return f"{elapsed_ms:.0f} ms" if elapsed_ms < 10_000 else f"{elapsed_ms / 1_000:.0f} s"
+
+
+def format_count(count: int, noun: str) -> str:
     return f"{count} {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
@@ -78,12 +81,13 @@ def format_details(
         more = ", …" if len(others) > _UNDECIDED_SHOWN else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
     lines += _undecided_lines(operations, result, width)
-    if operations.passed_over:
-        skipped = ", ".join(
-            f"{_skip_label(category)} ({count:,})" for category, count in operations.passed_over.items()
-        )
-        lines += wrap_to_width(f"skipped: {skipped}", width)
-    return lines
+    return lines + format_skipped(operations.passed_over, width)
+
+
+def format_skipped(counts: dict[str, int], width: int) -> list[str]:
+    """Format the counts of skipped input, by category."""
+    skipped = ", ".join(f"{_skip_label(category)} ({count:,})" for category, count in counts.items())
+    return wrap_to_width(f"skipped: {skipped}", width) if counts else []
 
 
 def _skip_label(category: str) -> str:

@@ -17,6 +17,7 @@ import json
 import re
 from collections.abc import Iterator
 from decimal import Decimal, InvalidOperation
+from functools import lru_cache
 from typing import Any
 from unicodedata import is_normalized
 
@@ -80,8 +81,13 @@ _TOKEN = re.compile(
     )""",
     re.VERBOSE | re.DOTALL,
 )
+# A vector of short integers, keywords and nil, nested up to `_PLAIN_DEPTH` levels: a transaction, or the read of a set.
+_PLAIN_DEPTH = 3
+_PLAIN_ATOM = r"(?:-?[0-9]{1,18}+|:[a-z][a-z0-9-]*+|nil)(?=[ ,\[\]])|[ ,]"
+_PLAIN_VECTOR = re.compile(rf"\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM})*+\])*+\])*+\]")
+_VECTOR_TOKEN = re.compile(rf"[ \t]*+(?P<vector>{_PLAIN_VECTOR.pattern})")
 # Most records are flat maps with keyword keys. Matching one as a whole is five times faster than tokenizing it.
-_SIMPLE = rf"""(?:"[^"\\]*+"|\[[^\[\]{{}}()\#";\\]*+\]|(?![\#:]){_WORD}++|:{_WORD}++)"""
+_SIMPLE = rf"""(?:"[^"\\]*+"|{_PLAIN_VECTOR.pattern}|\[[^\[\]{{}}()\#";\\]*+\]|(?![\#:]){_WORD}++|:{_WORD}++)"""
 _PAIR = re.compile(rf"""(:{_WORD}++)[{BLANK}]++({_SIMPLE})""")
 _FLAT = re.compile(rf"""[{BLANK}]*+(\{{(?:[{BLANK}]*+:{_WORD}++[{BLANK}]++{_SIMPLE})++[{BLANK}]*+\}})""")
 _INT = re.compile(r"[+-]?\d+N?")
@@ -139,7 +145,7 @@ def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]
             yield _parse_flat_map(flat[1], line, atom_cache), line, at
             line += flat[1].count("\n")
             continue
-        token = _TOKEN.match(text, at)
+        token = _match_token(text, at, stack, flatten)
         if token is None:
             raise EdnError(line + text.count("\n", at), "unterminated string or stray character")
         kind = token.lastgroup or ""
@@ -173,6 +179,13 @@ def _top_level_values(text: str, flatten: bool) -> Iterator[tuple[Any, int, int]
         raise EdnError(stack[-1].line, f"'{stack[-1].tag or stack[-1].kind}' is never closed")
 
 
+def _match_token(text: str, at: int, stack: list[_OpenBracket], flatten: bool) -> re.Match[str] | None:
+    """Match the next token. A plain vector is one token, unless it may have to be flattened or is nested too deeply."""
+    if (not flatten or (stack and stack[-1].kind == "{")) and len(stack) + _PLAIN_DEPTH <= DEPTH_MAX:
+        return _VECTOR_TOKEN.match(text, at, at + HISTORY_RECORD_CHARS_MAX) or _TOKEN.match(text, at)
+    return _TOKEN.match(text, at)
+
+
 def _check_record_length(length: int, line: int) -> None:
     if length > HISTORY_RECORD_CHARS_MAX:
         raise EdnError(line, RECORD_TOO_LONG)
@@ -193,6 +206,8 @@ def _parse_flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[st
     for key, value in pairs:
         if value[0] == '"':
             found[key] = value[1:-1]
+        elif value[0] == "[" and _PLAIN_VECTOR.fullmatch(value):
+            found[key] = _parse_plain_vector(value)
         elif value[0] == "[":
             found[key] = tuple(value for value, _ in parse_values(value[1:-1]))
         elif value in atom_cache:
@@ -208,6 +223,30 @@ def _parse_flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[st
     return found
 
 
+def _parse_plain_vector(text: str) -> Any:
+    """Parse text that matches `_PLAIN_VECTOR`. This is several times faster than the tokenizer."""
+    items: list[Any] = []
+    parents = []
+    for word in text.replace(",", " ").replace("[", " [ ").replace("]", " ] ").split():
+        if word == "[":
+            parents.append(items)
+            items = []
+        elif word == "]":
+            vector = tuple(items)
+            items = parents.pop()
+            items.append(vector)
+        elif word[0] == ":":
+            items.append(_parse_keyword(word))
+        else:
+            items.append(None if word == "nil" else int(word))
+    return items[0]
+
+
+@lru_cache(maxsize=1 << 10)
+def _parse_keyword(word: str) -> Keyword:
+    return Keyword(word[1:])
+
+
 def _handle_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> list[Any]:
     """Process one token. Return a list of the top-level value that it completes, if any."""
     if kind in ("open", "tag", "discard"):
@@ -218,6 +257,8 @@ def _handle_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -
         else:
             stack.append(_OpenBracket(kind, line, f"#{token}" if kind == "tag" else "#_"))
         return []
+    if kind == "vector":
+        return _add_to_parent(stack, _parse_plain_vector(token))
     if kind == "close":
         return _add_to_parent(stack, _close_collection(stack, token, line))
     return _add_to_parent(stack, _parse_string(token, line) if kind == "text" else _parse_atom(token, line))

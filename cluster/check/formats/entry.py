@@ -51,6 +51,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         process: The client. None for a `reset`, which empties the store and is the only non-client entry.
         f: The operation name, such as "read" or "put".
         index: The record's own sequence number, used for sorting (see `order`).
+        is_final: Whether the record is marked as a final read (see `cluster.check.workloads.final_reads`).
     """
 
     line: int
@@ -63,6 +64,7 @@ class HistoryEntry(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     time_ns: int | None = None
     node: str = ""
     error: str = ""
+    is_final: bool = False
 
 
 def name_of(value: Any) -> str:

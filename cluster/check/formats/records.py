@@ -34,6 +34,8 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READS = ("read", "get")
+# They mark a final read. Register histories have no use for them, so they also count as unknown fields.
+FINAL_FIELDS = ("final", "final?")
 # Parts of the released `passed_over` keys in the JSON report. The text report has its own wording.
 UNKNOWN_FIELD_PREFIX = "fields called "
 LINE_ORDER_SUFFIX = ", so that the lines' order counts"
@@ -87,7 +89,9 @@ class RecordParser:
     def entry(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
         """Convert a record to an entry, or return None to skip it. Raise `Malformed` for a missing or invalid field."""
         unknown: list[str] = []
+        is_final = False
         if not record.keys() <= FIELDS:
+            is_final = any(flag is True and name.strip(' :"').lower() in FINAL_FIELDS for name, flag in record.items())
             record, unknown = self._fields_by_name(record, line)
         process = record.get("process")
         if process is None:
@@ -132,6 +136,7 @@ class RecordParser:
             else parse_integer(time_ns, "time (in nanoseconds)", line, _OMIT_TIME_HINT),
             node=intern(name_of(node)) if node else "",
             error="" if error is None else intern(name_of(error) or edn_text(error)),
+            is_final=is_final,
         )
         if not self.has_read_value and entry.kind == "ok" and entry.f in READS:
             self._note_read(line, has_value="value" in record or bool(unknown))

@@ -137,9 +137,9 @@ def _describe_dependency(dependency: Dependency, names: dict[Operation, str]) ->
 
 
 def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
-    lines = (
-        f"lines {operation.line}-{operation.completion_line}" if operation.completion_line else f"line {operation.line}"
-    )
+    lines = f"line {operation.line}"
+    if operation.completion_line:
+        lines = f"lines {operation.line} and {operation.completion_line}"
     at = f" at {operation.node}" if operation.node else ""
     value = operation.value if operation.result is None else operation.result
     if operation.f == "txn":

@@ -73,23 +73,22 @@ class Graph:
     ) -> None:
         """Add rw dependencies from the readers of one version to the writers of later versions.
 
-        If several readers are also writers, only the first gets all its edges. That is a lost update, which every model
-        with rw dependencies prohibits anyway.
+        If several readers are also writers, they get no edges. That is a lost update, which is reported separately and
+        which every model with rw dependencies prohibits.
         """
         if not readers or not writers:
             return
         nodes = dict.fromkeys(writer.node for writer in writers)
         junction = self.add_junction(list(nodes), RW) if len(nodes) > 1 else writers[0].node
-        first_updater = None
+        updaters = []
         for reader in dict.fromkeys(readers):
-            if reader.node not in nodes:
-                self.add(reader.node, junction, RW, label)
-            elif first_updater is None:
-                first_updater = reader
-                for node in nodes:
-                    self.add(reader.node, node, RW, label)
+            if reader.node in nodes:
+                updaters.append(reader)
             else:
-                self.add(reader.node, first_updater.node, RW, label)
+                self.add(reader.node, junction, RW, label)
+        if len(updaters) == 1:  # it bypasses the junction, which leads back to it
+            for node in nodes:
+                self.add(updaters[0].node, node, RW, label)
 
     def add_process_order(self) -> None:
         """Order each acknowledged transaction before the later ones of its process."""

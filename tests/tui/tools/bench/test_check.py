@@ -7,7 +7,11 @@ import json
 import pytest
 
 from cluster.check.formats import read
+from cluster.check.formats.entry import SkipReasons
 from cluster.check.operations import build_operations
+from cluster.check.workloads.loading import detect_workload, load_operations
+from cluster.check.workloads.registry import check_workload
+from cluster.check.workloads.result import Verdict
 from tui.tools.bench.histories import (
     APPEND_OPERATIONS,
     REGISTER_OPERATIONS,
@@ -16,6 +20,7 @@ from tui.tools.bench.histories import (
     generate_history,
 )
 from tui.tools.bench.suites import check
+from tui.tools.bench.transactions import generate_ring
 
 SMALL = (
     HistorySpec("small register", 200, 4, 5, REGISTER_OPERATIONS, unknown=0.05),
@@ -52,3 +57,23 @@ def test_long_history_is_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch
     report = check.measure(lambda line: None, rounds=1, long=500)
     assert [one["verdict"] for one in report.document["long"]] == ["linearizable", "not-linearizable"]
     assert all(0 < one["verdict_s"] <= one["whole_s"] and one["memory_mb"] > 10 for one in report.document["long"])
+
+
+@pytest.mark.parametrize("what", check.TRANSACTION_LOADS)
+def test_transaction_history_has_the_intended_verdict(what: str) -> None:
+    generate, model = check.TRANSACTION_LOADS[what]
+    operations = load_operations(read("".join(generate(500))), SkipReasons())
+    result = check_workload(detect_workload(operations), operations, [model])
+    is_faulty = what in ("list-append, stale reads", "list-append, one cycle", "rw-register, stale reads")
+    assert (len(operations), result.verdict) == (500, Verdict.INVALID if is_faulty else Verdict.VALID)
+
+
+def test_transactions_are_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(check, "LOADS", ())
+    monkeypatch.setattr(check, "AT_ONCE", 20)
+    monkeypatch.setattr(check, "TRANSACTION_LOADS", {"ring": (generate_ring, "serializable")})
+    monkeypatch.setattr(check, "TARGET_TRANSACTIONS", 100)
+    report = check.measure(lambda line: None, rounds=1, transactions=100)
+    measured = [(one["transactions"], one["verdict"]) for one in report.document["transactions"]["ring"]]
+    assert measured == [(10, "invalid"), (100, "invalid")]
+    assert len(report.targets) == 4

@@ -1,8 +1,10 @@
-"""Linearizability checker time and memory.
+"""Checker time and memory.
 
-Each history is generated from a correct store and checked. Then one read in the middle is corrupted to return a value
-that was never written, and the history is checked again. Times are median CPU times over the rounds; parsing is timed
-separately.
+Each register history is generated from a correct store and checked. Then one read in the middle is corrupted to return
+a value that was never written, and the history is checked again. Times are median CPU times over the rounds; parsing is
+timed separately.
+
+With --transactions, valid and invalid transaction histories are also checked, from EDN files.
 """
 
 from __future__ import annotations
@@ -12,6 +14,8 @@ import statistics
 import sys
 import time
 import tracemalloc
+from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -25,6 +29,7 @@ from cluster.check.history_checker import check_history
 from cluster.check.operations import build_operations
 from cluster.runtime import native
 from cluster.runtime.platform import max_rss_bytes
+from cluster.text.input_limits import MIB
 from tui.tools.bench.histories import (
     APPEND_OPERATIONS,
     REGISTER_OPERATIONS,
@@ -34,6 +39,7 @@ from tui.tools.bench.histories import (
     with_late_stale_read,
 )
 from tui.tools.bench.report import Progress, Report, Target, table
+from tui.tools.bench.transactions import Store, generate_ring, generate_transactions
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -50,6 +56,13 @@ PARAMETERS: list[click.Parameter] = [
         metavar="N",
         help="Also time `faultline check` on a single-key history of N operations, with and without a corrupted read.",
     ),
+    click.Option(
+        ["--transactions"],
+        type=click.IntRange(0, 1_000_000),
+        default=0,
+        metavar="N",
+        help="Also time `faultline check` on histories of N/10 and N transactions. The targets apply to 100000.",
+    ),
 ]
 
 AT_ONCE = 150  # the number of operations in the history in which all operations overlap
@@ -63,6 +76,20 @@ LOADS = (
     HistorySpec("put/append/get, 10k ops, 10 clients, 1 key", 10_000, 10, 1, APPEND_OPERATIONS),
     HistorySpec("put/append/get, 2k ops, 50 clients, 1 key", 2_000, 50, 1, APPEND_OPERATIONS),
 )
+
+# Transaction histories: the generator, which takes the size, and the consistency model to check.
+TRANSACTION_LOADS: dict[str, tuple[Callable[[int], Iterator[str]], str]] = {
+    "list-append": (partial(generate_transactions, Store("append")), "strict-serializable"),
+    "list-append, snapshots": (partial(generate_transactions, Store("append", "snapshot")), "snapshot-isolation"),
+    "list-append, stale reads": (partial(generate_transactions, Store("append", "stale")), "strict-serializable"),
+    "list-append, one cycle": (generate_ring, "strict-serializable"),
+    "rw-register": (partial(generate_transactions, Store("w")), "strict-serializable"),
+    "rw-register, stale reads": (partial(generate_transactions, Store("w", "stale")), "strict-serializable"),
+}
+TARGET_TRANSACTIONS = 100_000
+TARGET_S = 30
+TARGET_MIB = 1024
+TARGET_GROWTH = 15  # for ten times as many transactions
 
 
 class CheckTimes(msgspec.Struct, frozen=True):
@@ -85,8 +112,15 @@ class CheckTimes(msgspec.Struct, frozen=True):
     falsified: str
 
 
-def measure(report_progress: Progress, *, rounds: int, long: int = 0) -> Report:
-    """Check `rounds` histories of each type and, if `long` is set, one history of that many operations."""
+class _Answer(msgspec.Struct, frozen=True):
+    """The fields of a `check --json` report that the benchmark uses."""
+
+    verdict: str
+    ms: float
+
+
+def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactions: int = 0) -> Report:
+    """Check `rounds` histories of each type, and long histories of the sizes `long` and `transactions` if set."""
     histories_by_type = {
         f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]
     }
@@ -114,7 +148,47 @@ def measure(report_progress: Progress, *, rounds: int, long: int = 0) -> Report:
             f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
             for one in found
         ]
-    return Report(document, tuple(lines), (target,))
+    if not transactions:
+        return Report(document, tuple(lines), (target,))
+    report = _measure_transactions(report_progress, transactions)
+    return Report(document | report.document, (*lines, *report.lines), (target, *report.targets))
+
+
+def _measure_transactions(report_progress: Progress, transactions: int) -> Report:
+    """Time `faultline check` once on each of `TRANSACTION_LOADS`, at a tenth of the size and at the full size."""
+    sizes = (max(1, transactions // 10), transactions)
+    rows: dict[str, list[dict[str, Any]]] = {}
+    with TemporaryDirectory() as folder:
+        path = Path(folder, "history.edn")
+        for what, (generate, model) in TRANSACTION_LOADS.items():
+            for size in sizes:
+                report_progress(f"{what}, {size} transactions")
+                with path.open("w", encoding="utf-8") as file:
+                    file.writelines(generate(size))
+                measured = _check_in_subprocess(path, "--consistency", model)
+                rows.setdefault(what, []).append({"transactions": size, "consistency": model, **measured})
+    growth = {what: large["verdict_s"] / max(small["verdict_s"], 0.001) for what, (small, large) in rows.items()}
+    lines = table(
+        ["transactions", "verdict", f"{sizes[0]:,}: s", f"{sizes[1]:,}: s", "growth", "CPU s", "MB"],
+        [
+            [
+                what,
+                large["verdict"],
+                *(f"{seconds:.1f}" for seconds in (small["whole_s"], large["whole_s"], growth[what], large["cpu_s"])),
+                str(large["memory_mb"]),
+            ]
+            for what, (small, large) in rows.items()
+        ],
+    )
+    subject = f"{transactions:,} transactions"
+    targets = (
+        Target(f"{subject}, slowest", TARGET_S, max(large["whole_s"] for _, large in rows.values()), "s"),
+        Target(
+            f"{subject}, peak memory", TARGET_MIB, max(one["memory_mb"] for _, one in rows.values()) * 1e6 / MIB, "MiB"
+        ),
+        Target("time for 10 times the transactions, without startup", TARGET_GROWTH, max(growth.values()), "x"),
+    )
+    return Report({"transactions": rows}, (*lines, ""), targets if transactions == TARGET_TRANSACTIONS else ())
 
 
 def _measure_long_history(report_progress: Progress, operations: int) -> list[dict[str, Any]]:
@@ -136,10 +210,10 @@ def _measure_long_history(report_progress: Progress, operations: int) -> list[di
     return found
 
 
-def _check_in_subprocess(path: Path) -> dict[str, Any]:
+def _check_in_subprocess(path: Path, *options: str) -> dict[str, Any]:
     """Run `faultline check` in a subprocess, to measure its own peak memory. Times are wall-clock times."""
     answer = path.with_suffix(".answer")
-    command = [sys.executable, "-P", "-m", "tui", "check", "--json", str(path)]
+    command = [sys.executable, "-P", "-m", "tui", "check", "--json", *options, str(path)]
     to_file = (os.POSIX_SPAWN_OPEN, 1, str(answer), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     began = time.perf_counter()
     pid = os.posix_spawn(
@@ -147,12 +221,13 @@ def _check_in_subprocess(path: Path) -> dict[str, Any]:
     )
     _, _, used = os.wait4(pid, 0)
     whole_s = round(time.perf_counter() - began, 3)
-    result = msgspec.json.decode(answer.read_bytes())
+    result = msgspec.json.decode(answer.read_bytes(), type=_Answer)
     memory_mb = round(max_rss_bytes(used.ru_maxrss) / 1e6)
     return {
-        "verdict": result["verdict"],
-        "verdict_s": round(result["ms"] / 1e3, 3),
+        "verdict": result.verdict,
+        "verdict_s": round(result.ms / 1e3, 3),
         "whole_s": whole_s,
+        "cpu_s": round(used.ru_utime + used.ru_stime, 3),
         "memory_mb": memory_mb,
     }
 

@@ -1,0 +1,54 @@
+"""Formats the report of `faultline check` for a workload other than registers."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from cluster.check.workloads.report import explain_anomaly, result_document, summarize_result
+from cluster.check.workloads.result import Result
+from tui.cli.check_report import format_count, format_elapsed, format_skipped
+from tui.cli.wrapping import wrap_words
+
+
+class WorkloadReport(NamedTuple):
+    """The result for one history. `skipped` counts the input that is not part of any operation, by category."""
+
+    workload: str
+    operations: int
+    result: Result
+    skipped: dict[str, int]
+    elapsed_ms: float
+
+    def format_lines(self, source: str, width: int) -> list[str]:
+        result = self.result
+        facts = [
+            format_count(self.operations, "operation"),
+            f"workload {self.workload}",
+            *result.consistency,
+            format_elapsed(self.elapsed_ms),
+        ]
+        lines = []
+        for anomaly in result.anomalies:
+            lines += ["", *explain_anomaly(anomaly)]
+        if result.anomalies:
+            lines.append("")
+        if result.reason is not None:
+            lines.append(summarize_result(result))
+        if result.permitted:
+            lines.append(f"found, but permitted by the consistency model: {', '.join(result.permitted)}")
+        if result.metrics:
+            lines.append(", ".join(f"{name.replace('_', ' ')}: {value:,}" for name, value in result.metrics.items()))
+        return [
+            f"{source}: {result.verdict.upper()}  ({', '.join(facts)})",
+            *(part for line in lines for part in wrap_words(line, width, rest="      ", split_long=True)),
+            *format_skipped(self.skipped, width),
+        ]
+
+    def build_document(self) -> dict[str, Any]:
+        return {
+            **result_document(self.result),
+            "workload": self.workload,
+            "ops": self.operations,
+            "ms": self.elapsed_ms,
+            "passed_over": self.skipped,
+        }

@@ -1,0 +1,126 @@
+"""Generates transaction histories for the checker benchmark, as EDN in the layout of Jepsen's `history.edn`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import count
+from random import Random
+from typing import Any, NamedTuple
+
+CLIENTS = 10
+_ACTIVE_KEYS = 10
+_WRITES_PER_KEY_MAX = 16
+_STEPS_MAX = 4
+_INDEFINITE_RATIO = 0.01
+_STALE_TRANSACTIONS = 50
+
+Step = tuple[str, int, Any]
+
+
+class Store(NamedTuple):
+    """A simulated database.
+
+    Attributes:
+        write: The write step, `append` or `w`.
+        isolation: `strict` runs each transaction atomically. `snapshot` is snapshot isolation. `stale` reads from an
+            old snapshot and detects no conflicts, which joins nearly all transactions in one component of cycles.
+    """
+
+    write: str
+    isolation: str = "strict"
+
+
+class _Simulation:
+    """Clients that each invoke, commit and complete one transaction after another, interleaved at random."""
+
+    def __init__(self, store: Store, seed: int) -> None:
+        self._store = store
+        self._rng = Random(seed)
+        self._keys = list(range(_ACTIVE_KEYS))
+        self._new_keys = count(_ACTIVE_KEYS)
+        self._new_processes = count(CLIENTS)
+        self._writes_requested: dict[int, int] = {}
+        self._versions: dict[int, list[tuple[int, int]]] = {}  # (commit number, value) by key
+        self._commits = 0
+
+    def run(self, transactions: int) -> Iterator[tuple[str, int, list[Step]]]:
+        """Yield the type, process and value of each record."""
+        tickets = iter(range(transactions))
+        clients = [self._run_client(process, tickets) for process in range(CLIENTS)]
+        while clients:
+            client = self._rng.choice(clients)
+            try:
+                record = next(client)
+            except StopIteration:
+                clients.remove(client)
+                continue
+            if record is not None:
+                yield record
+
+    def _run_client(self, process: int, tickets: Iterator[int]) -> Iterator[tuple[str, int, list[Step]] | None]:
+        for _ in tickets:
+            request = [self._sample_step() for _ in range(self._rng.randint(1, _STEPS_MAX))]
+            snapshot = self._commits
+            yield "invoke", process, request
+            result = self._commit(request, snapshot)
+            yield None
+            if self._rng.random() < _INDEFINITE_RATIO:
+                yield "info", process, request
+                process = next(self._new_processes)
+            else:
+                yield ("fail", process, request) if result is None else ("ok", process, result)
+
+    def _sample_step(self) -> Step:
+        slot = self._rng.randrange(_ACTIVE_KEYS)
+        key = self._keys[slot]
+        if self._rng.random() < 0.5:
+            return "r", key, None
+        value = self._writes_requested[key] = self._writes_requested.get(key, 0) + 1
+        if value == _WRITES_PER_KEY_MAX:
+            self._keys[slot] = next(self._new_keys)
+        return self._store.write, key, value
+
+    def _commit(self, request: list[Step], start: int) -> list[Step] | None:
+        """Execute a transaction that was invoked at commit number `start`. Return None if it aborts."""
+        isolation = self._store.isolation
+        snapshot = {"strict": self._commits, "snapshot": start, "stale": start - _STALE_TRANSACTIONS}[isolation]
+        written = (key for name, key, _ in request if name != "r")
+        if isolation == "snapshot" and any(at > start for key in written for at, _ in self._versions.get(key, ())):
+            return None
+        self._commits += 1
+        result: list[Step] = []
+        for name, key, value in request:
+            versions = self._versions.setdefault(key, [])
+            if name != "r":
+                versions.append((self._commits, value))
+                result.append((name, key, value))
+                continue
+            has_written = bool(versions) and versions[-1][0] == self._commits
+            visible = [element for at, element in versions if at <= snapshot or has_written]
+            result.append((name, key, (visible if self._store.write == "append" else visible[-1]) if visible else None))
+        return result
+
+
+def generate_transactions(store: Store, transactions: int, seed: int = 1) -> Iterator[str]:
+    """Yield the lines of a history of a simulated database."""
+    for index, (kind, process, steps) in enumerate(_Simulation(store, seed).run(transactions)):
+        yield _format_record(index, kind, process, steps)
+
+
+def generate_ring(transactions: int) -> Iterator[str]:
+    """Yield the lines of a history whose only cycle includes every transaction: each misses the next one's append."""
+    for number in range(transactions):
+        steps: list[Step] = [("append", number, 1), ("r", (number + 1) % transactions, None)]
+        yield _format_record(2 * number, "invoke", number % CLIENTS, steps)
+        yield _format_record(2 * number + 1, "ok", number % CLIENTS, steps)
+
+
+def _format_record(index: int, kind: str, process: int, steps: list[Step]) -> str:
+    value = " ".join(f"[:{name} {key} {_format_value(value)}]" for name, key, value in steps)
+    return f"{{:index {index}, :time {index * 1_000}, :type :{kind}, :process {process}, :f :txn, :value [{value}]}}\n"
+
+
+def _format_value(value: Any) -> str:
+    if isinstance(value, list):
+        return f"[{' '.join(map(str, value))}]"
+    return "nil" if value is None else str(value)
