@@ -403,7 +403,11 @@ def _read_pack(directory: Path) -> CatalogEntry:
         row = ReportRow(
             0, next(named, suggest_slug(directory.name)), CUSTOM_FAMILY, "", OriginalReport(display_path(directory))
         )
-        hint = f"; run `faultline validate {shlex.quote(display_path(directory))}`" if "\n" in str(error) else ""
+        hint = (
+            f"; run `faultline validate {shlex.quote(display_path(directory))}`"
+            if len(str(error).splitlines()) > 1
+            else ""
+        )
         return CatalogEntry(row, None, _first_error(error) + hint, directory)
     info = msgspec.structs.replace(spec.scenario, n=0)
     row = ReportRow(0, info.slug, info.family, info.mechanism, spec.report)

@@ -35,7 +35,7 @@ def create_incident(directory: Path, slug: str) -> None:
             text = (TEMPLATE / name).read_text(encoding="utf-8")
             with open(directory / name, "x", encoding="utf-8") as file:
                 created.append(directory / name)
-                file.write(text.replace(f'slug = "{_TEMPLATE_SLUG}"', f'slug = "{slug}"'))
+                file.write(text.replace(_TEMPLATE_SLUG, slug))
     except OSError as error:
         for path in created:
             path.unlink()

@@ -27,7 +27,8 @@ from scenarios.spec.links import (
     parse_one_way_link,
     plan_proxies,
 )
-from scenarios.spec.parts import DurationSpec, SpecTable, choices, duration_errors, find_trigger, unknown_setting_error
+from scenarios.spec.messages import choices
+from scenarios.spec.parts import DurationSpec, SpecTable, duration_errors, find_trigger, unknown_setting_error
 
 FaultType = Literal[
     # Process faults.

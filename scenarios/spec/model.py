@@ -40,11 +40,11 @@ from scenarios.spec.drill import DrillSpec, drill_errors
 from scenarios.spec.faults import Fault, SpecNames, fault_errors, split_by_target
 from scenarios.spec.links import Link
 from scenarios.spec.matrix import MatrixSpec, matrix_errors
+from scenarios.spec.messages import choices
 from scenarios.spec.numbers import number_errors, without_invalid_numbers
 from scenarios.spec.parts import (
     SLUG_LENGTH_MAX,
     SpecTable,
-    choices,
     duplicate_errors,
     duration_errors,
     unknown_setting_error,

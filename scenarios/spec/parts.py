@@ -14,12 +14,11 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 
 import msgspec
 
-from cluster.commands.words import did_you_mean
+from scenarios.spec.messages import choices
 
 # A name is part of a Unix socket's path, which holds about a hundred bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
 SLUG_LENGTH_MAX = 100  # a slug is part of file names
-_CHOICES_SHOWN_MAX = 20
 _TRIGGER = re.compile(r"(failpoint|trace):([A-Za-z][\w.-]*)@([a-z0-9]+)\Z")
 _PRODUCT = re.compile(r"(\w+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
@@ -56,13 +55,6 @@ def parse_trigger(text: str) -> Trigger:
     trigger = find_trigger(text)
     assert trigger is not None, text
     return trigger
-
-
-def choices(text: str, known: Collection[str]) -> str:
-    """Format the end of an error about an unknown name: the closest match, and the valid names."""
-    names = sorted(set(known))
-    more = f" and {len(names) - _CHOICES_SHOWN_MAX} more" if len(names) > _CHOICES_SHOWN_MAX else ""
-    return f"{did_you_mean(text, names)}; valid values: {', '.join(names[:_CHOICES_SHOWN_MAX]) or 'none'}{more}"
 
 
 def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:

@@ -9,7 +9,8 @@ from typing import Any
 import msgspec
 
 from scenarios.spec.links import PROXY_PREFIX
-from scenarios.spec.parts import NAME, SpecTable, choices, find_trigger, unknown_setting_error
+from scenarios.spec.messages import choices
+from scenarios.spec.parts import NAME, SpecTable, find_trigger, unknown_setting_error
 
 COUNT_MAX = 64
 _PROXY = re.compile(rf"{PROXY_PREFIX}\d+\Z")

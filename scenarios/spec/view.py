@@ -57,7 +57,7 @@ from typing import Any
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.spec.parts import choices
+from scenarios.spec.messages import choices
 
 _SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([\w.-]+)\Z")
 COMPARISON = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")

@@ -38,7 +38,6 @@ ALLOWED = {
         "cluster/runtime/platform.py",
         "cluster/processes/exits.py: oom_kill ",
         "cluster/processes/limits.py",
-        "scenarios/spec/model.py",
     ),
     "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
     "compares an enumerated value, which is a code although it looks like words": (

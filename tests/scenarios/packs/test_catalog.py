@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios import catalog
-from scenarios.drill.history import DAY_S, save
+from scenarios.drill.history import DAY_S, ClaimedCheckpoint, ResumeState, save
 from scenarios.drill.selection import pick_incident
 from scenarios.packs.code import import_pack_module
 from tests.scenarios.drill.test_history import drill
@@ -167,6 +167,23 @@ def test_drill_results_run_no_pack_code(slug, tmp_path, monkeypatch):
         assert run(["drills", *arguments]) in (0, 2)
     assert not marker.exists()
     assert run(["validate", "./shop"]) == 0
+    assert marker.exists()
+
+
+def test_checkpoint_resumes_only_if_its_pack_is_named(tmp_path, monkeypatch):
+    marker = tmp_path / "marker"
+    edit(
+        write_template("shop") / "oracle.py",
+        "def check",
+        f"open({str(marker)!r}, 'w').close()\nraise OSError\ndef check",
+    )
+    log = drill(0).log
+    log = replace(log, plan=replace(log.plan, slug="shop"))
+    checkpoint = ClaimedCheckpoint(tmp_path / "checkpoint", log, ResumeState(1.0, {}), False)
+    monkeypatch.setattr("tui.cli.drill_join.find_drill_for_trainee", lambda seed, interactive: checkpoint)
+    assert run(["drill", "--join"]) == 2
+    assert not marker.exists()
+    assert run(["drill", "./shop", "--join"]) == 2  # the planted exception stops the drill
     assert marker.exists()
 
 
