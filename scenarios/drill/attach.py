@@ -98,15 +98,16 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
 
     def _introduction(self, role: Role) -> list[str]:
         """Return a new client's first lines. For an observer, they must not reveal the root cause."""
-        objective = f"service objective: {self._spec.report.task}"
+        task = self._spec.report.task
+        objective = [f"service objective: {task}"] if task else []
         if role == "observer":
-            return [objective]
+            return objective
         info = self._spec.scenario
         drill = self._spec.drill
         hints = [f"suggested hint: {hint}" for hint in drill.hints]
         return [
             f"{info.slug}: {info.title}",
-            objective,
+            *objective,
             f"root cause: {drill.right}",
             describe_key_signal(self._spec),
             *hints,

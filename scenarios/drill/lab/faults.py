@@ -23,10 +23,11 @@ from cluster.core.types import NodeId
 from scenarios.drill.lab import causes
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
+from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan, shuffle_choices
 from scenarios.drill.rubric import DETAIL_LEVEL_MIN
 from scenarios.spec.diagnoses import Diagnosis
-from scenarios.spec.drill import ActionItem, DetailQuestion, DrillSpec, ImpactUnit
+from scenarios.spec.drill import ActionItem, Component, DetailQuestion, DrillSpec, ImpactUnit, ServiceOverview
 from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule
 from scenarios.spec.processes import ProcessSpec
 
@@ -286,6 +287,18 @@ def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
     return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.plural_text]
 
 
+def describe_cluster(nodes: tuple[NodeId, ...]) -> ServiceOverview:
+    """Return the service overview of a lab cluster with these nodes."""
+    return ServiceOverview(
+        name="Key-value store",
+        summary="The nodes replicate every write with Raft. A write commits once a majority has stored it on disk.",
+        components=(
+            Component(name=CLIENTS, processes=(), role="send reads and writes to the leader", calls=(NODE_SERVICE,)),
+            Component(name=NODE_SERVICE, processes=nodes, role="a leader and its followers, which exchange heartbeats"),
+        ),
+    )
+
+
 def build_spec(seed: int) -> IncidentSpec:
     """Build an incident spec for the seed's fault, so that scoring and the debrief treat it like any incident."""
     fault = pick_fault(seed)
@@ -314,6 +327,7 @@ def build_spec(seed: int) -> IncidentSpec:
             reference="",
             target_detect_s=20.0,
             target_recover_s=25.0,
+            service=describe_cluster(NODES),
             trigger=f"During normal operation, {fault.event}.",
             severity=_severity(fault),
             impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),

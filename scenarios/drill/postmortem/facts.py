@@ -19,7 +19,7 @@ from scenarios.drill.log import (
     recovered_at,
     recovered_since,
 )
-from scenarios.drill.rules.v2 import _recovered_at
+from scenarios.drill.rules.v2 import mitigated_at
 from scenarios.spec.model import IncidentSpec
 
 REPAIR = "repair=yes"  # the lab drill's operation that sends a repair crew
@@ -77,7 +77,7 @@ class IncidentFacts:
         """The moment that the score counts as the mitigation; None if there was no impact or no recovery."""
         if not self.impacted:
             return None
-        return recovered_at(self.log, self.log.valid_affected) if self.log.rules == 1 else _recovered_at(self.log)
+        return recovered_at(self.log, self.log.valid_affected) if self.log.rules == 1 else mitigated_at(self.log)
 
     @property
     def confirmed_s(self) -> float | None:

@@ -122,7 +122,7 @@ def _action_times(log: DrillLog, verb: Verb) -> list[float]:
     return [record.at_s for record in log.actions if record.action.verb == verb]
 
 
-def _recovered_at(log: DrillLog) -> float | None:
+def mitigated_at(log: DrillLog) -> float | None:
     """Return the time of the change that led to the final streak of clean batches, or else the streak's start."""
     since_s = recovered_since(log.valid_affected)
     if since_s is None:
@@ -144,7 +144,7 @@ def _response_times(log: DrillLog) -> ResponseTimes:
         page_s=round(start_s, 1) if log.alerts else None,
         acknowledge_s=elapsed(acked_s),
         diagnose_s=elapsed(diagnosed_s, start_s if acked_s is None else acked_s),
-        recover_s=elapsed(_recovered_at(log)),
+        recover_s=elapsed(mitigated_at(log)),
         severity_s=elapsed(min(_action_times(log, Verb.SEVERITY), default=None)),
         update_s=elapsed(min(_action_times(log, Verb.UPDATE), default=None)),
     )
@@ -289,7 +289,7 @@ def _communication_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[D
 def _longest_update_gap_s(log: DrillLog) -> float:
     """Return the longest time without an update, from the page until both the first update and the mitigation."""
     updates = _action_times(log, Verb.UPDATE)
-    recovered_s = _recovered_at(log)
+    recovered_s = mitigated_at(log)
     end_s = max(updates[0], log.duration_s if recovered_s is None else recovered_s)
     moments = [response_start_s(log), *(at_s for at_s in updates if at_s < end_s), end_s]
     return max(log.elapsed_s(before, after) for before, after in pairwise(moments))
