@@ -21,7 +21,7 @@ from typing import Final, NamedTuple
 
 from cluster.net.connection import CallbackConnection
 from cluster.processes.exits import Exit, OutOfMemoryKills, describe_exit, log_size, read_log_tail
-from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started
+from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started, send_signal
 
 ZYGOTE_GONE: Final = "the zygote process exited"
 _KILL_WITHIN_S = 2.0
@@ -44,6 +44,7 @@ class ProcessOwner:
         self._connection: CallbackConnection[Report] | None = None
         self._pids: dict[str, int] = {}
         self._requested_names: set[str] = set()
+        self._external_names: set[str] = set()
         self._log_offsets: dict[Path, int] = {}  # where the output of each log's newest process begins
         self._oom_kills = OutOfMemoryKills()
         self._all_reaped = asyncio.Event()
@@ -61,16 +62,18 @@ class ProcessOwner:
         self._connection = connection
         await asyncio.get_running_loop().create_unix_connection(lambda: connection, sock=self._channel)
 
-    def spawn(self, name: str, entry: str, payload: bytes, log: Path) -> None:
+    def spawn(self, name: str, entry: str, payload: bytes, log: Path, *, is_external: bool = False) -> None:
         """Request a process that calls `entry` ("module:function") with `payload` and appends its output to `log`.
 
-        The result arrives as a `Started` or `Refused` report.
+        The result arrives as a `Started` or `Refused` report. `Spawn` explains `is_external`.
         """
         assert name not in self._requested_names, f"{name} was already requested"
         self._requested_names.add(name)
         self._log_offsets[log] = log_size(log)
         self._all_reaped.clear()
-        self._send(Spawn(name, entry, payload, str(log)))
+        if is_external:
+            self._external_names.add(name)
+        self._send(Spawn(name, entry, payload, str(log), is_external))
 
     def signal(self, name: str, signum: signal.Signals) -> None:
         """Send a signal to a child. Do nothing if the child has exited."""
@@ -132,10 +135,10 @@ class ProcessOwner:
         return await reaping
 
     def _kill_orphans(self) -> None:
-        """Kill the children of a dead zygote by pid, for platforms without a parent-death signal."""
-        for pid in self._pids.values():
+        """Kill the children of a dead zygote by pid, for platforms without a parent-death signal and for groups."""
+        for name, pid in self._pids.items():
             with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+                send_signal(pid, signal.SIGKILL, to_group=name in self._external_names)
 
     def _send(self, request: Spawn | Kill) -> None:
         assert self._connection is not None, "connect was not called"
@@ -148,6 +151,7 @@ class ProcessOwner:
             case Exited(name=name) | Refused(name=name):
                 self._pids.pop(name, None)
                 self._requested_names.discard(name)
+                self._external_names.discard(name)
         on_report(report)
         if not self._requested_names:
             self._all_reaped.set()

@@ -21,6 +21,7 @@ import signal
 import socket
 import sys
 import traceback
+from contextlib import suppress
 from typing import NoReturn
 
 import msgspec
@@ -44,12 +45,17 @@ EXIT_NOT_FOUND = 71  # there is no such module or function
 
 
 class Spawn(msgspec.Struct, frozen=True, array_like=True, tag="spawn"):
-    """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`."""
+    """A request to call `entry` ("module:function") with `payload` in a new child, which is addressed as `name`.
+
+    With `is_external`, the child will execute a foreign program. It then leads its own process group, which receives
+    all its signals and is killed when it exits, and its log is never truncated.
+    """
 
     name: str
     entry: str
     payload: bytes
     log_path: str
+    is_external: bool = False
 
 
 class Kill(msgspec.Struct, frozen=True, array_like=True, tag="kill"):
@@ -103,10 +109,13 @@ REQUESTS: Codec[Request] = Codec(Request)
 REPORTS: Codec[Report] = Codec(Report)
 
 
-def fork_zygote(preloads: tuple[str, ...], log_path: str) -> tuple[int, socket.socket]:
+def fork_zygote(
+    preloads: tuple[str, ...], log_path: str, *, has_external_children: bool = False
+) -> tuple[int, socket.socket]:
     """Fork a zygote and return its pid and the owner's end of the channel.
 
-    Call this while the process has one thread and no event loop.
+    Call this while the process has one thread and no event loop. With `has_external_children`, the zygote briefly
+    outlives a killed owner: the parent-death signal does not reach its grandchildren, so it must kill their groups.
     """
     owner_end, zygote_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_STREAM)
     parent = os.getpid()
@@ -114,7 +123,9 @@ def fork_zygote(preloads: tuple[str, ...], log_path: str) -> tuple[int, socket.s
     if pid == 0:
         try:
             owner_end.close()
-            _run_zygote(zygote_end, parent, preloads, log_path)
+            if not has_external_children:
+                die_with_parent(parent, watchdog=False)  # fallback: EOF on the channel, which also ends the children
+            _run_zygote(zygote_end, preloads, log_path)
         except BaseException:  # noqa: BLE001 - never return into the forked copy of the caller's stack
             traceback.print_exc()
         finally:
@@ -123,8 +134,7 @@ def fork_zygote(preloads: tuple[str, ...], log_path: str) -> tuple[int, socket.s
     return pid, owner_end
 
 
-def _run_zygote(channel: socket.socket, parent: int, preloads: tuple[str, ...], log_path: str) -> NoReturn:
-    die_with_parent(parent, watchdog=False)  # fallback: EOF on the channel, after which the children are killed too
+def _run_zygote(channel: socket.socket, preloads: tuple[str, ...], log_path: str) -> NoReturn:
     _redirect_to_log(log_path)
     close_all_but(channel.fileno())
     signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -156,6 +166,7 @@ class _Zygote:
         self._frames = FrameSplitter()
         self._pids: dict[str, int] = {}
         self._names: dict[int, str] = {}
+        self._group_leaders: set[int] = set()
         # The read ends of pipes that each child closes once it has set its parent-death signal.
         self._setup_pipes: dict[str, int] = {}
         self._stopped: set[int] = set()  # pids that were sent SIGSTOP or seen to stop, and not seen to continue since
@@ -223,6 +234,10 @@ class _Zygote:
             _run_child(spawn, parent)
         self._setup_pipes[spawn.name], held_by_child = pipe
         os.close(held_by_child)
+        if spawn.is_external:
+            self._group_leaders.add(pid)
+            with suppress(OSError):  # the child does the same, and may already have executed its program
+                os.setpgid(pid, pid)
         self._pids[spawn.name] = pid
         self._names[pid] = spawn.name
         self._send_report(Started(spawn.name, pid, now_us()))
@@ -233,7 +248,7 @@ class _Zygote:
             if signum == signal.SIGSTOP:
                 self._wait_for_setup(name)
                 self._stopped.add(pid)
-            os.kill(pid, signum)
+            send_signal(pid, signum, to_group=pid in self._group_leaders)
             if not SIGCHLD_ON_CONTINUE:
                 self._reap()  # now: the next request may stop the child again, which erases its "continued" status
 
@@ -263,6 +278,9 @@ class _Zygote:
                 self._stopped.discard(pid)
             else:
                 self._stopped.discard(pid)
+                if pid in self._group_leaders:
+                    self._group_leaders.remove(pid)
+                    kill_group(pid)  # while it has members, its ID cannot be reused
                 self._wait_for_setup(name)
                 del self._pids[name], self._names[pid]
                 self._send_report(Exited(name, pid, os.waitstatus_to_exitcode(status), at_us))
@@ -270,9 +288,26 @@ class _Zygote:
     def _kill_all(self) -> None:
         """Kill and reap all children. SIGKILL also ends a stopped process."""
         for pid in self._names:
-            os.kill(pid, signal.SIGKILL)
+            send_signal(pid, signal.SIGKILL, to_group=pid in self._group_leaders)
         for pid in self._names:
             os.waitpid(pid, 0)
+
+
+def send_signal(pid: int, signum: int, *, to_group: bool) -> None:
+    """Signal a process, or the process group that it leads."""
+    if not to_group:
+        os.kill(pid, signum)
+        return
+    try:
+        os.killpg(pid, signum)
+    except (ProcessLookupError, PermissionError):  # it has left its group; macOS reports EPERM for a group of zombies
+        with suppress(ProcessLookupError, PermissionError):
+            os.kill(pid, signum)
+
+
+def kill_group(group: int) -> None:
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(group, signal.SIGKILL)
 
 
 def _run_child(spawn: Spawn, parent: int) -> NoReturn:
@@ -280,6 +315,8 @@ def _run_child(spawn: Spawn, parent: int) -> NoReturn:
     status = EXIT_CRASHED
     try:
         die_with_parent(parent, watchdog=False)  # fallback: the zygote's owner kills its children by pid
+        if spawn.is_external:
+            os.setpgid(0, 0)
         signal.set_wakeup_fd(-1)
         for signum in (signal.SIGCHLD, signal.SIGTERM):
             signal.signal(signum, signal.SIG_DFL)
@@ -288,7 +325,7 @@ def _run_child(spawn: Spawn, parent: int) -> NoReturn:
         for signum in (signal.SIGINT, signal.SIGHUP):
             signal.signal(signum, signal.SIG_IGN)
         close_all_but(-1)  # closes the setup pipe, after which the zygote may stop this process
-        _redirect_to_log(spawn.log_path)
+        _redirect_to_log(spawn.log_path, truncates=not spawn.is_external)
         status = _run_entry(spawn.entry, spawn.payload)
     except BaseException:  # noqa: BLE001 - no exception may unwind into the zygote's stack
         traceback.print_exc()
@@ -314,13 +351,13 @@ def _run_entry(entry: str, payload: bytes) -> int:
     return 0
 
 
-def _redirect_to_log(log_path: str) -> None:
+def _redirect_to_log(log_path: str, *, truncates: bool = True) -> None:
     """Redirect standard output and error to the log, truncating it if it is too large. Use /dev/null on failure."""
     null = os.open(os.devnull, os.O_RDWR | os.O_CLOEXEC)
     os.dup2(null, 0)
     try:
         log = os.open(log_path, os.O_CREAT | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600)
-        if os.fstat(log).st_size > _LOG_BYTES_MAX:
+        if truncates and os.fstat(log).st_size > _LOG_BYTES_MAX:
             os.ftruncate(log, 0)
     except OSError:
         log = os.dup(null)

@@ -49,6 +49,10 @@ def cpu_model() -> str:
 # Linux sends SIGCHLD when a stopped child continues, and only then does `waitpid` report it. macOS sends no signal, and
 # marks a child as continued on any SIGCONT, even if the child was running.
 SIGCHLD_ON_CONTINUE: Final = IS_LINUX
+# Linux reports the state and context switches of each thread, under its thread ID. macOS reports only process totals,
+# and shows a sleeping process as running.
+REPORTS_THREAD_STATES: Final = IS_LINUX
+
 # Has the `oom_kill` counter. Other systems have no such file.
 VM_COUNTERS_FILE: Final = Path("/proc/vmstat")
 

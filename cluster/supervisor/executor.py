@@ -62,7 +62,7 @@ class CommandExecutor:
                 raise UsageError("the lab is shutting down")
             if observer:
                 raise UsageError("observers cannot run commands")
-            command = parse(text)
+            command = parse(text, self._lab.event_hub.view.dialect)
             pending = self._dispatch(command, issuer, text)
         except UsageError as error:
             self._respond(issuer, request, text, classify_error(error))

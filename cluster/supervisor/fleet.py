@@ -35,6 +35,8 @@ class ManagedProcess:
     name: str
     build_launch: LaunchBuilder
     is_node: bool
+    is_external: bool = False  # runs a foreign program, in its own process group
+    can_pause: bool = True
     # Desired state.
     should_run: bool = False
     should_pause: bool = False
@@ -64,9 +66,19 @@ class Fleet:
         self._by_process: dict[str, ManagedProcess] = {}
         self._exits: list[asyncio.Future[None]] = []
 
-    def register(self, name: str, build_launch: LaunchBuilder, *, is_node: bool) -> None:
+    def register(
+        self,
+        name: str,
+        build_launch: LaunchBuilder,
+        *,
+        is_node: bool,
+        is_external: bool = False,
+        can_pause: bool = True,
+    ) -> None:
         """Add a member without starting it."""
-        self._members[name] = ManagedProcess(name, build_launch, is_node, epoch=self._first_epoch)
+        self._members[name] = ManagedProcess(
+            name, build_launch, is_node, is_external, can_pause, epoch=self._first_epoch
+        )
 
     # ---- queries ------------------------------------------------------------------------------------------------
 
@@ -118,7 +130,7 @@ class Fleet:
     def set_paused(self, name: str, paused: bool, why: str) -> None:
         """Pause or resume the member. The setting also applies to processes that start later."""
         member = self._members[name]
-        if member.should_pause != paused:
+        if member.should_pause != paused and member.can_pause:
             member.should_pause = paused
             member.why = why
             self._reconcile(member)
@@ -162,7 +174,7 @@ class Fleet:
         member.stopped = member.killed = member.ready = member.is_stop_pending = member.is_continue_pending = False
         self._by_process[member.process] = member
         entry, payload, member.log = member.build_launch(member.epoch)
-        self._children.spawn(member.process, entry, payload, member.log)
+        self._children.spawn(member.process, entry, payload, member.log, is_external=member.is_external)
         if member.should_pause:
             self._reconcile(member)
 
@@ -239,7 +251,7 @@ class Fleet:
 
     def _report_unexpected_exit(self, member: ManagedProcess, pid: int, exit: Exit) -> None:
         member.should_run = False  # no automatic restart
-        if not member.is_node:
+        if not member.is_node and member.can_pause:
             self._event_hub.emit(
                 NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.description}")
             )

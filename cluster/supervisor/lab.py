@@ -9,12 +9,14 @@ import asyncio
 import random
 from collections.abc import Callable
 from pathlib import Path
+from typing import ClassVar
 
 from cluster.clock.lab_clock import LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, NodeId
 from cluster.faults.leases import LeaseTable
 from cluster.processes.owner import ProcessOwner
+from cluster.processes.zygote import Report
 from cluster.supervisor.checkers import LiveCheckers
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.committed import CommittedProgress
@@ -28,7 +30,7 @@ from cluster.supervisor.time_control import TimeControl
 from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
 from cluster.telemetry.control import HistoryLine, LabSpec
-from cluster.telemetry.events import Event, GroupChanged, LabKept
+from cluster.telemetry.events import Event, GroupChanged, LabKept, LabOpened
 from cluster.telemetry.roster import leader_of
 
 
@@ -39,6 +41,9 @@ class Lab:
         kept: Whether the lab keeps running after the last operator detaches.
         ending: Whether shutdown has begun.
     """
+
+    members_type: ClassVar[type[Members]] = Members
+    workload_type: ClassVar[type[Workload]] = Workload
 
     def __init__(
         self,
@@ -60,37 +65,47 @@ class Lab:
         self.leases = LeaseTable()
         self._committed = CommittedProgress(Path(location.nodes_dir))
         self.fleet = Fleet(children, event_hub, location.first_epoch)
-        self.checkers = checkers = LiveCheckers(event_hub.emit, record_history, self.clock)
+        self.checkers = checkers = self._create_checkers(record_history)
         self.nodes = ConnectedNodes(self.clock, recording=spec.turns)
         self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
-        self.members = Members(spec, location, event_hub, self.fleet, self.leases, self.nodes, self.clients)
+        self.members = self.members_type(spec, location, event_hub, self.fleet, self.leases, self.nodes, self.clients)
         self.tuner = Tuner(self.members, self.nodes, event_hub)
-        self.workload = Workload(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
+        self.workload = self.workload_type(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
         self.faults = FaultInjector(
             self.leases, event_hub, self.fleet, self.members, self.nodes, self.workload.verify_acked_writes
         )
         self.time = TimeControl(self.clock, self.leases, event_hub, self.faults, self.nodes, self.clients)
 
-    def open(self) -> None:
-        """Emit `LabOpened` and start the voters. `startup.complete` starts the other processes."""
-        members = self.members
-        self.event_hub.emit(
-            build_lab_opened(
-                run=self._location.run,
-                seed=members.seed,
-                nodes=members.nodes,
-                voters=members.voters,
-                policy=members.policy,
-                profile=self._spec.profile,
-                committed=self._committed.before.index,
-                committed_term=self._committed.before.term,
-            )
+    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> LiveCheckers:
+        return LiveCheckers(self.event_hub.emit, record_history, self.clock)
+
+    def _describe(self) -> LabOpened:
+        return build_lab_opened(
+            run=self._location.run,
+            seed=self.members.seed,
+            nodes=self.members.nodes,
+            voters=self.members.voters,
+            policy=self.members.policy,
+            profile=self._spec.profile,
+            committed=self._committed.before.index,
+            committed_term=self._committed.before.term,
         )
+
+    def announce(self) -> None:
+        """Emit `LabOpened` and the initial state."""
+        self.event_hub.emit(self._describe())
         if self.kept:
             self.event_hub.emit(LabKept(now_us()))
         self.faults.publish_plan()
-        for node in members.voters:
-            members.start_node(node, "started")
+
+    def open(self) -> None:
+        """Emit `LabOpened` and start the voters. `startup.complete` starts the other processes."""
+        self.announce()
+        for node in self.members.voters:
+            self.members.start_node(node, "started")
+
+    def handle_process_report(self, report: Report) -> None:
+        self.fleet.handle_report(report)
 
     def handle_event(self, event: Event) -> None:
         """Pass an event from the hub to the parts that react to events."""

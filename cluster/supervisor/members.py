@@ -77,10 +77,13 @@ class Members:
         self.ports: dict[NodeId, int] = dict(zip(nodes_of(spec), location.ports, strict=True))
         self.voters = voters_of(spec)
         self.policy: Policy = policy_of(spec)
+        self._register_processes()
+
+    def _register_processes(self) -> None:
         for node in self.ports:
-            fleet.register(node, partial(self._build_node_launch, node), is_node=True)
-        for number in range(1, spec.clients + 1):
-            fleet.register(f"c{number}", partial(self._build_client_launch, f"c{number}"), is_node=False)
+            self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
+        for number in range(1, self._spec.clients + 1):
+            self._fleet.register(f"c{number}", partial(self._build_client_launch, f"c{number}"), is_node=False)
 
     @property
     def nodes(self) -> tuple[NodeId, ...]:

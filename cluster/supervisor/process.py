@@ -76,7 +76,9 @@ def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
             stack.callback(run_dir.close)
             location = _prepare_location(spec, run_dir, stack)
             zygote_log = run_dir.path / "log" / "zygote.log"
-            zygote_pid, channel = fork_zygote(spec.preloads, str(zygote_log))
+            zygote_pid, channel = fork_zygote(
+                spec.preloads, str(zygote_log), has_external_children=spec.own is not None
+            )
             output_files = _OutputFiles(spec, run_dir)
             stack.callback(output_files.close)
             _log_to(run_dir.path / "log" / "supervisor.log")
@@ -103,6 +105,9 @@ def _check_machine(spec: LabSpec) -> None:
     """
     files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
     threads = THREADS_PER_NODE * spec.nodes + spec.clients
+    if spec.own is not None:  # the router has four pipe ends and a log per node
+        files = 24 + 6 * spec.nodes
+        threads = spec.nodes + 1
     others = 6  # the UI process, this process and the zygote
     check_limits(f"a lab of {spec.nodes} node{'s' * (spec.nodes > 1)}", files=files, processes=threads + others)
 
@@ -128,14 +133,17 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
         first_epoch = data_dir.claim(nodes_dir, spec, stack)
     clock_path = str(run_dir.path / "clock")
     lab_clock.create_clock_page(clock_path)
-    allocated = ports.allocate(spec.nodes, spec.base_port)
-    stack.callback(allocated.close)
+    node_ports = (0,) * spec.nodes  # user-supplied nodes use only pipes
+    if spec.own is None:
+        allocated = ports.allocate(spec.nodes, spec.base_port)
+        stack.callback(allocated.close)
+        node_ports = allocated.ports
     return LabLocation(
         run=run_dir.name,
         socket_path=run_dir.socket_path,
         log_dir=str(run_dir.path / "log"),
         nodes_dir=str(nodes_dir),
-        ports=allocated.ports,
+        ports=node_ports,
         secret=secrets.token_bytes(32),
         first_epoch=first_epoch,
         clock_path=clock_path,
@@ -225,10 +233,20 @@ async def _serve(
 
     event_hub = EventHub()
     tasks = asyncio.TaskGroup()
-    lab = Lab(spec, location, event_hub, children, tasks, output_files.line)
+    if spec.own is None:
+        lab = Lab(spec, location, event_hub, children, tasks, output_files.line)
+        executor = CommandExecutor(lab)
+        start = partial(_start_built_in_lab, lab)
+    else:
+        from cluster.supervisor.own.executor import OwnExecutor
+        from cluster.supervisor.own.lab import OwnLab
+
+        lab = OwnLab(spec, location, event_hub, children, tasks, output_files.line, output_files.event, end)
+        executor = OwnExecutor(lab)
+        start = partial(lab.start, executor.execute)
     attach_server = LabAttachServer(
         event_hub,
-        CommandExecutor(lab).execute,
+        executor.execute,
         partial(_end_unless_kept, lab, end),
         partial(handle_debug_request, lab.nodes, lab.time),
     )
@@ -250,7 +268,7 @@ async def _serve(
         end(ZYGOTE_GONE)
         lab.fleet.handle_zygote_lost()
 
-    await children.connect(lab.fleet.handle_report, on_zygote_lost)
+    await children.connect(lab.handle_process_report, on_zygote_lost)
     why = ""
     failed = False
     try:
@@ -260,8 +278,7 @@ async def _serve(
             await _watch_ui_pipe(loop, ui_pipe, attach_server, end, tasks)
             response_pipe.write(STARTUP_ANSWER.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
             response_pipe.close()
-            lab.open()
-            startup.complete(lab)
+            start()
             tasks.create_task(_run_periodic_work(lab, output_files, attach_server))
             why = await ending
             raise _LabEnded
@@ -277,6 +294,11 @@ async def _serve(
     output_files.flush()
     lab.save_committed()
     return clean and not failed
+
+
+def _start_built_in_lab(lab: Lab) -> None:
+    lab.open()
+    startup.complete(lab)
 
 
 class _LabEnded(Exception):

@@ -26,6 +26,7 @@ from cluster.telemetry.events import LabOpened
 from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interval_us
 
 DEFAULT_NODES = 5
+OWN_CLIENTS_MAX = 1_000
 _GOSSIP_INTERVAL_MANY_US: Micros = 250 * MS
 
 PROFILES: dict[str, Policy] = {
@@ -72,8 +73,9 @@ def check_spec(spec: LabSpec) -> None:
         raise UsageError(f"unknown profile {spec.profile!r}{did_you_mean(spec.profile, PROFILES)}")
     if not 0 <= spec.workload_rate <= 100_000:
         raise UsageError(f"the workload rate must be 0 to 100000 operations per second, not {spec.workload_rate:g}")
-    if not 1 <= spec.clients <= 32:
-        raise UsageError(f"the workload must have 1 to 32 clients, not {spec.clients}")
+    clients_max = 32 if spec.own is None else OWN_CLIENTS_MAX
+    if not 1 <= spec.clients <= clients_max:
+        raise UsageError(f"the workload must have 1 to {clients_max} clients, not {spec.clients}")
     check_bug_names(spec.mistakes)
     untuned = policy_of(msgspec.structs.replace(spec, tuning=()))
     check_interval_fits_timeout(Tuning.from_policy(untuned), Tuning.from_policy(policy_of(spec)))

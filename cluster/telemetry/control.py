@@ -81,13 +81,12 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     consistency: tuple[str, ...] = ()
     key_count: int = 0  # 0: the workload's default
     max_txn_length: int = 4
-    max_writes_per_key: int = 16
+    max_writes_per_key: int = 0  # 0: the workload's default
     leader_type: str = ""  # "": the common spellings of append_entries
     leader_field: str = "term"
     nemesis: tuple[str, ...] = ()
     nemesis_interval_us: Micros = 0  # 0: 8 s faulty, 3 s healed
     init_timeout_us: Micros = 10_000_000
-    logs_messages: bool = True  # emit `MessagesLogged`
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

@@ -262,6 +262,7 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     workload: str = ""  # of user-supplied nodes, such as "lin-kv"
     program: str = ""  # the command line of user-supplied nodes, for display
     log_dir: str = ""  # where their stderr is kept after the run
+    consistency: tuple[str, ...] = ()  # the models for their transactions; empty for the default
 
 
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):

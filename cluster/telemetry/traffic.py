@@ -56,7 +56,7 @@ class MessageRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         fault: The ID of the fault that dropped or delayed it, or 0.
         cause: The ID of the message that caused it, or 0.
         cause_kind: "request" (it is the response), "input" (the sender's preceding input), "timer" (the sender had no
-            recent input), "client" (a new client request) or "manual".
+            recent input), "client" (a new client request), "duplicate" (a fault copied `cause`) or "manual".
         is_manual: Whether an operator held, released, dropped, edited, duplicated or sent it.
     """
 

@@ -1,4 +1,4 @@
-"""`faultline export FILE --to jsonl|history`: convert a recording to JSON Lines for other tools."""
+"""`faultline export FILE --to jsonl|history|stdin`: convert a recording to JSON Lines for other tools."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from contextlib import closing
 import click
 import msgspec
 
-from cluster.telemetry.events import Event
-from cluster.telemetry.traffic import StdinWritten
+from cluster.core.errors import UsageError
+from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.traffic import OWN, StdinWritten
 from cluster.text.escaping import escape_controls
 
 
@@ -18,16 +19,25 @@ from cluster.text.escaping import escape_controls
 @click.option(
     "--to",
     "kind",
-    type=click.Choice(["jsonl", "history"], case_sensitive=False),
+    type=click.Choice(["jsonl", "history", "stdin"], case_sensitive=False),
     default="jsonl",
     show_default=True,
-    help="jsonl: all events. history: client operations, for `faultline check`.",
+    help="jsonl: all events. history: client operations, "
+    "for `faultline check`. stdin: the input of one of your own nodes.",
 )
-def command(file: str, kind: str) -> int:
+@click.option("--node", default="", metavar="ID", help="The node for --to stdin.")
+@click.option(
+    "--start", type=click.IntRange(1), help="Which of the node's processes, if it was restarted.  [default: 1]"
+)
+def command(file: str, kind: str, node: str, start: int | None) -> int:
     """Export a recording to standard output as JSON Lines."""
     from cluster.session.playback import Recording
     from cluster.telemetry.history_json import to_json_record
 
+    if kind == "stdin":
+        return _export_stdin(file, node.strip().lower(), start or 1)
+    if node or start:
+        raise UsageError("--node and --start require --to stdin")
     encoder = msgspec.json.Encoder()
     out = sys.stdout.buffer
     with closing(Recording(file)) as recording:
@@ -42,6 +52,39 @@ def command(file: str, kind: str) -> int:
     if recording.damage_warning:
         print(f"faultline: {recording.damage_warning}", file=sys.stderr)
     return 0
+
+
+def _export_stdin(file: str, node: str, start: int) -> int:
+    """Write the bytes that one process of a node received, so that it can be run alone."""
+    from cluster.session.playback import Recording
+
+    with closing(Recording(file)) as recording:
+        lab = recording.event(0) if recording.count else None
+        if not isinstance(lab, LabOpened) or lab.kind != OWN:
+            raise UsageError(f"--to stdin needs a recording of `faultline own`, and {file} is not one")
+        if node not in lab.nodes:
+            raise UsageError(f"--to stdin needs --node with one of {', '.join(lab.nodes)}")
+        starts = 0
+        for event in recording.events(0, recording.count):
+            if isinstance(event, StdinWritten) and event.node == node:
+                starts = max(starts, event.epoch)
+                if event.epoch == start:
+                    _write_input(event.data)
+    sys.stdout.buffer.flush()
+    if start > starts:
+        raise UsageError(f"--start {start}: the recording has input for {starts} of {node}'s processes")
+    if start < starts:
+        print(f"faultline: this is process {start} of {starts} of {node}; select another with --start", file=sys.stderr)
+    if recording.damage_warning:
+        print(f"faultline: {recording.damage_warning}", file=sys.stderr)
+    return 0
+
+
+def _write_input(data: bytes) -> None:
+    """Write the exact bytes, except to a terminal, which would interpret control characters."""
+    if sys.stdout.isatty():
+        data = "\n".join(map(escape_controls, data.decode(errors="replace").split("\n"))).encode()
+    sys.stdout.buffer.write(data)
 
 
 def _fields_by_name(event: Event) -> dict[str, object]:

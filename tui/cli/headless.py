@@ -83,7 +83,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
 async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:
     """Run the lab to its end. Return the run and whether a signal interrupted it, even during the final checks."""
     interrupt = asyncio.Event()
-    _stop_on_signals(interrupt)
+    stop_on_signals(interrupt)
     session = await LiveSession.open(spec)
     run = _HeadlessRun(session, steps, Announcer() if lines else None)
     async with asyncio.TaskGroup() as tasks:
@@ -104,7 +104,7 @@ async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tupl
     return run, interrupt.is_set()
 
 
-def _stop_on_signals(interrupt: asyncio.Event) -> None:
+def stop_on_signals(interrupt: asyncio.Event) -> None:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is not signal.SIG_IGN:  # respect nohup
             asyncio.get_running_loop().add_signal_handler(number, interrupt.set)

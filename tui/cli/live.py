@@ -227,7 +227,7 @@ def command(
     if headless:
         from tui.cli.headless import run_headless
 
-        return run_headless(spec, steps, _run_length(for_us, steps), as_json=as_json, lines=lines)
+        return run_headless(spec, steps, run_length(for_us, steps), as_json=as_json, lines=lines)
     if lines:
         from tui.cli.lines import run_lines
 
@@ -276,7 +276,7 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
         print_error(f"{node} has no log in {data / node}: it starts empty, with no record of its earlier votes", GOOD)
 
 
-def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
+def run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
     """Return the length of a headless run. Raises `UsageError` if `--for` ends it before some line has a result."""
     from cluster.telemetry.script.schedule import default_run_length_us, first_result_due_us
 

@@ -83,13 +83,13 @@ def _rows(report: dict[str, Any]) -> list[Row]:
         ("ready", f"{_ms(report['ready_ms'])}, first leader {_ms(report['leader_ms'])}"),
         ("leaders", ", ".join(f"{x['node']} (term {x['term']})" for x in report["leaders"]) or "none"),
         *([("times", _TIME_ORIGINS)] if report["script"] else []),
-        *[(f"fault #{fault['id']}", _fault(fault)) for fault in report["faults"]],
+        *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
         *[("unexpected", describe_unexpected_exit(found)) for found in report["unexpected_exits"]],
         *_truncation_rows(report, "unexpected_exits", "unexpected exits"),
         *script_rows(report["script"]),
-        *[_other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
+        *[other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
         *_truncation_rows(report, "other_commands", "commands from outside the script"),
-        ("operations", _operations(report["ops"])),
+        ("operations", format_operations(report["ops"])),
         ("outages", f"longest gap {_ms(report['unavailable_ms'])}, total {_ms(report['unavailable_total_ms'])}"),
         ("suspicions", f"{totals['verdicts']} ({totals['false_verdicts']} false)"),
         *_tuning_rows(report),
@@ -105,7 +105,7 @@ def _rows(report: dict[str, Any]) -> list[Row]:
     ]
 
 
-def _operations(ops: Mapping[str, int]) -> str:
+def format_operations(ops: Mapping[str, int]) -> str:
     in_flight = ops["invoked"] - ops["ok"] - ops["failed"] - ops["unknown"]
     completed = f"{ops['ok']} ok, {ops['failed']} failed, {ops['unknown']} unknown"
     return f"{completed}, {in_flight} in flight ({ops['invoked']} total)"
@@ -146,7 +146,7 @@ def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:
     return [("truncated", f"{omitted} of {report['totals'][name]} {noun} are not listed")] if omitted else []
 
 
-def _other_command_row(entry: dict[str, Any]) -> Row:
+def other_command_row(entry: dict[str, Any]) -> Row:
     origin = f"by {entry['by']} at {entry['at_ms'] / 1000:.1f} s"
     return outcome_label(entry["outcome"]), f"{display_command(entry['text'])} ({origin}): {entry['detail']}"
 
@@ -155,7 +155,7 @@ def _ms(value: float | None) -> str:
     return "not measured" if value is None else f"{value:.0f} ms"
 
 
-def _fault(fault: dict[str, Any]) -> str:
+def format_fault(fault: dict[str, Any]) -> str:
     start = f"{display_command(fault['what'])}, from {fault['at_ms'] / 1000:.1f} s"
     nodes_by_end: dict[str, list[str]] = {}
     for target in fault["targets"]:

@@ -40,7 +40,7 @@ class FakeProcessOwner(ProcessOwner):
         self._alive: dict[str, bool] = {}  # name -> stopped
         self._last_pid = 1_000
 
-    def spawn(self, name: str, entry: str, payload: bytes, log: Path) -> None:
+    def spawn(self, name: str, entry: str, payload: bytes, log: Path, *, is_external: bool = False) -> None:
         self._log_offsets[log] = log_size(log)
         self._last_pid += 1
         self.spawned.append(name)

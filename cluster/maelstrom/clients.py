@@ -1,0 +1,245 @@
+"""Sends client requests, matches and validates their responses, and records the history.
+
+Invariants:
+- Every operation completes, at the latest `LATE_US` after its timeout. One left open would stall the live checker.
+- A process has one operation at a time. After a timeout or an indefinite error, its client continues as a new one.
+- A read never ends as `info`, because it has no effect.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any, Final
+
+import msgspec
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.errors import ErrorCode, describe_code, is_definite
+from cluster.maelstrom.message import (
+    Body,
+    InvalidMessage,
+    Message,
+    build_line,
+    canonical_json,
+    decode_body,
+    parse_line,
+    quote_value,
+)
+from cluster.maelstrom.network import Network
+from cluster.maelstrom.outbox import Clock, Outbox
+from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
+from cluster.telemetry.control import NOT_SWAPPED, HistoryLine
+
+# How long a timed-out write stays open for a late response. With slow nodes, these are most of the evidence.
+LATE_US: Final[Micros] = 5 * SECOND
+SETUP_CLIENT: Final = "c0"
+
+_CLIENT_NAME = re.compile(r"c(0|[1-9][0-9]{0,8})\Z")
+# A history line must fit in one frame of a recording.
+_VALUE_BYTES_MAX = 3 * 1024 * 1024
+
+# Receives the outcome ("ok", "fail" or "info"), and the value or the error.
+OnDone = Callable[[str, Any], None]
+
+
+@dataclass(slots=True)
+class _Request:
+    client: Client
+    process: int
+    operation: Operation
+    is_final: bool
+    sent_us: Micros
+    on_done: OnDone | None  # None after the timeout
+
+
+class Clients:
+    """All clients of a run. `c0` is reserved for setup requests, which the engine handles.
+
+    Attributes:
+        ready: The nodes that accept requests. A request to another node fails without being sent.
+        unsolicited: For each node, its responses that matched no request.
+    """
+
+    def __init__(self, workload: Workload, network: Network, clock: Clock, outbox: Outbox) -> None:
+        self._workload = workload
+        self._network = network
+        self._clock = clock
+        self._outbox = outbox
+        self._last_msg_ids = [0]  # by process
+        self._pending: dict[str, _Request] = {}  # by client name
+        self._unanswered: set[str] = set()  # the clients whose last request got no response
+        self._ignored: set[str] = set()
+        self._recorded_us: Micros = 0
+        self.ready: set[NodeId] = set()
+        self.unsolicited: dict[str, int] = {}
+        self.late = 0
+        self.timeouts = 0
+
+    def create(self, node: NodeId) -> Client:
+        return Client(node, self._new_process())
+
+    def create_unchecked(self) -> str:
+        """Return the name of a new client whose responses are ignored."""
+        name = f"c{self._new_process()}"
+        self._ignored.add(name)
+        return name
+
+    def _new_process(self) -> int:
+        self._last_msg_ids.append(0)
+        return len(self._last_msg_ids) - 1
+
+    def exists(self, name: str) -> bool:
+        if name in self._pending:
+            return True
+        return _CLIENT_NAME.match(name) is not None and int(name[1:]) < len(self._last_msg_ids)
+
+    def count_pending(self, node: NodeId) -> int:
+        return sum(request.client.node == node for request in self._pending.values())
+
+    def invoke(self, client: Client, operation: Operation, on_done: OnDone, *, is_final: bool = False) -> None:
+        """Start an operation. `on_done` is called once, at its completion or timeout, and possibly at once."""
+        request = _Request(client, client.process, operation, is_final, self._clock.lab_us, on_done)
+        self._record(request, "invoke", operation.value)
+        if operation.request is None:
+            self._complete(request, "ok", operation.value)
+        elif client.node not in self.ready:
+            self._complete(request, "fail", error="node is down")
+        else:
+            name = f"c{client.process}"
+            self._last_msg_ids[client.process] += 1
+            self._pending[name] = request
+            line = build_line(name, client.node, {**operation.request, "msg_id": self._last_msg_ids[client.process]})
+            self._network.send(parse_line(self._network.next_id(), name, line))
+
+    # ---- responses --------------------------------------------------------------------------------------------------
+
+    def receive(self, message: Message) -> None:
+        """Handle a message for a client. Raise `InvalidMessage` if it violates the protocol."""
+        name = message.dest
+        if name in self._ignored:
+            return
+        number = message.header.in_reply_to
+        last = self._last_msg_ids[int(name[1:])]
+        if type(number) is int and number == last:
+            if (request := self._pending.pop(name, None)) is not None:
+                self.late += request.on_done is None
+                self._handle_response(request, message)
+                return
+            if name in self._unanswered:
+                self._unanswered.remove(name)
+                self.late += 1
+                return
+        self.unsolicited[message.sender] = self.unsolicited.get(message.sender, 0) + 1
+        if number is None:
+            raise InvalidMessage(f'{message.type or "message"} for {name} has no "in_reply_to"')
+        if type(number) is not int or not 1 <= number <= last:
+            raise InvalidMessage(f"response to unknown request {quote_value(number)} of {name}")
+        if not self._network.has_duplicated:  # otherwise the network may have repeated the request
+            raise InvalidMessage(f"duplicate response to {name} request {number}")
+
+    def _handle_response(self, request: _Request, message: Message) -> None:
+        operation = request.operation
+        assert operation.request is not None, "only sent operations are pending"
+        try:
+            body = decode_response(message, operation.request["type"])
+            if body["type"] == "error":
+                self._handle_error(request, body["code"], message.sender)
+                return
+            if len(message.line) > _VALUE_BYTES_MAX:
+                raise InvalidMessage(f"{body['type']} has {len(message.line)} bytes; clients accept {_VALUE_BYTES_MAX}")
+            value = self._workload.complete(request.client, operation, body)
+        except InvalidMessage:
+            self._complete(request, "fail" if operation.is_read else "info", error="invalid response")
+            raise
+        self._complete(request, "ok", value)
+
+    def _handle_error(self, request: _Request, code: int, sender: str) -> None:
+        operation = request.operation
+        if operation.key and operation.is_read and code == ErrorCode.KEY_DOES_NOT_EXIST:
+            self._complete(request, "ok", (None,))  # a result, so that a lost key is detected
+        elif operation.f == "cas" and code in (ErrorCode.KEY_DOES_NOT_EXIST, ErrorCode.PRECONDITION_FAILED):
+            self._complete(request, "fail", error=NOT_SWAPPED)
+        else:
+            if code == ErrorCode.NOT_SUPPORTED:
+                report_unsupported(self._outbox, sender, operation.f)
+            outcome = "fail" if operation.is_read or is_definite(code) else "info"
+            self._complete(request, outcome, error=describe_code(code))
+
+    # ---- timeouts ---------------------------------------------------------------------------------------------------
+
+    def expire(self) -> None:
+        """Time out the requests that have waited too long."""
+        timed_out_before_us = self._clock.lab_us - self._workload.timeout_us
+        for name, request in list(self._pending.items()):
+            if request.on_done is not None and request.sent_us <= timed_out_before_us:
+                self._time_out(name, request, request.on_done)
+            elif request.sent_us <= timed_out_before_us - LATE_US:
+                self._abandon(name)
+
+    def _time_out(self, name: str, request: _Request, on_done: OnDone) -> None:
+        self.timeouts += 1
+        request.on_done = None
+        request.client.process = self._new_process()
+        if request.operation.is_read:
+            self._abandon(name)
+        on_done("fail" if request.operation.is_read else "info", "timeout")
+
+    def _abandon(self, name: str) -> None:
+        request = self._pending.pop(name)
+        self._unanswered.add(name)
+        self._complete(request, "fail" if request.operation.is_read else "info", error="timeout")
+
+    def abandon_timed_out(self) -> None:
+        """Stop waiting for late responses."""
+        for name in [name for name, request in self._pending.items() if request.on_done is None]:
+            self._abandon(name)
+
+    # ---- history ----------------------------------------------------------------------------------------------------
+
+    def _complete(self, request: _Request, outcome: str, value: Any = None, error: str = "") -> None:
+        self._record(request, outcome, value if outcome == "ok" else request.operation.value, error)
+        if request.on_done is not None:
+            if outcome == "info":
+                request.client.process = self._new_process()
+            request.on_done(outcome, value if outcome == "ok" else error)
+
+    def _record(self, request: _Request, kind: str, value: Any, error: str = "") -> None:
+        operation = request.operation
+        if operation.key:
+            texts = tuple(None if part is None else canonical_json(part) for part in value)
+        else:
+            texts = (msgspec.json.encode(value).decode(),)
+        # Readers of the history order it by time, so no two lines may have the same one.
+        self._recorded_us = max(self._clock.machine_us, self._recorded_us + 1)
+        line = HistoryLine(
+            process=request.process,
+            kind=kind,
+            f=operation.f,
+            key=operation.key,
+            value=texts,
+            at_us=self._recorded_us,
+            node=request.client.node,
+            error=error,
+            is_json=not operation.key,
+            is_final=request.is_final,
+        )
+        is_measured = kind == "ok" and operation.request is not None and not request.is_final
+        self._outbox.record(line, self._clock.lab_us - request.sent_us if is_measured else None)
+
+
+def decode_response(message: Message, request_type: str) -> Body:
+    """Return the body of a success or error response. Raise `InvalidMessage` for anything else."""
+    body = decode_body(message)
+    if body["type"] == "error":
+        require_field(body, "code", int, "an integer")
+    elif body["type"] != f"{request_type}_ok":
+        raise InvalidMessage(f"expected {request_type}_ok or error, got {quote_value(body['type'])}")
+    return body
+
+
+def report_unsupported(outbox: Outbox, node: str, request_type: str) -> None:
+    text = f"{node} does not support {request_type} (error 10); check --workload"
+    outbox.report_problem(node, "unsupported", text, Severity.UNSUPPORTED)

@@ -1,0 +1,126 @@
+"""The messages between the supervisor and the router. They are never recorded, so they can change freely."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.control import HistoryLine, OwnSpec, SetPlan, SetRate
+from cluster.telemetry.events import Event
+
+
+class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of the router.
+
+    Attributes:
+        clients: The number of concurrent workload clients.
+        control_path: The supervisor's socket for the router.
+        pipes_path: The router's socket, to which each node process sends its pipes before it runs the program.
+        records_stdin: Whether to report `StdinWritten`.
+    """
+
+    own: OwnSpec
+    nodes: tuple[NodeId, ...]
+    clients: int
+    seed: int
+    control_path: str = ""
+    pipes_path: str = ""
+    clock_path: str = ""
+    log_dir: str = ""
+    records_stdin: bool = False
+
+
+class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
+    """The configuration of one start of a node. `epoch` is the start number."""
+
+    node: NodeId
+    epoch: int
+    command: tuple[bytes, ...]
+    python_path: bytes
+    data_dir: str
+    pipes_path: str
+
+
+# ---- supervisor -> router -------------------------------------------------------------------------------------------
+
+
+class SetFrozen(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    is_frozen: bool
+
+
+class SetPaused(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Lists the nodes that a `pause` fault has stopped."""
+
+    nodes: tuple[NodeId, ...]
+
+
+class RunCommand(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Runs a command with resolved targets, such as `put`, `hold` or `finish`."""
+
+    request: int
+    text: str
+
+
+class DrainOutput(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Reads the remaining output of a process that has exited, so that its log is complete."""
+
+    request: int
+    node: NodeId
+
+
+class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Waits until a node has processed all of its input."""
+
+    request: int
+    node: NodeId
+
+
+ToRouter = SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence
+
+# ---- router -> supervisor -------------------------------------------------------------------------------------------
+
+
+class Response(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The response to a request. `value` is the value that a `get` read, or the receiver of a `step`."""
+
+    request: int
+    is_ok: bool = True
+    text: str = ""
+    value: str | None = None
+
+
+class Severity(StrEnum):
+    WARNING = "warning"
+    VIOLATION = "violation"  # fails the `protocol` check
+    UNSUPPORTED = "unsupported"  # the program does not implement the workload
+    TWO_LEADERS = "two-leaders"  # fails the `election safety` check
+    FATAL = "fatal"  # the run cannot start
+
+
+class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """A node's misbehavior. `suppressed` counts the similar problems since the previous report."""
+
+    node: str
+    severity: Severity
+    text: str
+    suppressed: int = 0
+
+
+class BreakpointHit(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """The network has stopped before a delivery. The supervisor must freeze the rest of the lab."""
+
+
+class Telemetry(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    event: Event
+
+
+class Operations(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Client history in real-time order, and the round-trip times of the completed operations."""
+
+    lines: list[HistoryLine]
+    latencies_us: list[Micros]
+
+
+FromRouter = Response | Problem | BreakpointHit | Telemetry | Operations

@@ -1,0 +1,321 @@
+"""The router's state machine: node output and commands go in; node input and reports come out.
+
+The caller sets `clock`, passes each line of output to `receive`, calls `advance` and `tick`, and then writes the
+buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.commands import model
+from cluster.commands.command import BaseCommand
+from cluster.commands.dialect import OWN_LAB
+from cluster.commands.grammar import parse
+from cluster.commands.verbs import own
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros, NodeId, Rng, sorted_by_number
+from cluster.maelstrom.clients import SETUP_CLIENT, Clients
+from cluster.maelstrom.control import Response, RouterSpec, RunCommand, Severity
+from cluster.maelstrom.errors import ErrorCode, error_body
+from cluster.maelstrom.generator import FinalReads, Generator
+from cluster.maelstrom.initialization import Initializer, PipeState
+from cluster.maelstrom.interception import Interceptor
+from cluster.maelstrom.leader import LeaderTracker
+from cluster.maelstrom.message import (
+    LINE_BYTES_MAX,
+    TYPE_CHARS_MAX,
+    Body,
+    InvalidMessage,
+    Message,
+    build_line,
+    canonical_json,
+    decode_body,
+    parse_line,
+)
+from cluster.maelstrom.network import Network
+from cluster.maelstrom.outbox import Clock, Outbox
+from cluster.maelstrom.services import create_services
+from cluster.maelstrom.statistics import TrafficSampler
+from cluster.maelstrom.workloads import WORKLOADS, lin_kv
+from cluster.telemetry.traffic import CLIENTS, TrafficCounted
+
+_INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
+_SHOWN_VALUE_CHARS_MAX = 60_000
+
+
+class Engine:
+    """Routes the messages of one lab.
+
+    Attributes:
+        paused: The nodes that a fault has paused. The caller maintains it.
+        finished_request: The request number of a `finish` command that awaits `confirm_finish`.
+    """
+
+    def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
+        """`create_rng` returns an independent random stream for each name."""
+        options = spec.own
+        self._nodes = frozenset(spec.nodes)
+        self._clock = clock
+        self._rng = create_rng("commands")
+        self.outbox = Outbox(clock)
+        self._services = create_services(create_rng("services"))
+        self.network = Network(
+            spec.nodes,
+            self._services,
+            clock,
+            create_rng("network"),
+            self._deliver_locally,
+            options.latency_us,
+            options.latency_distribution,
+        )
+        self._destinations = self._nodes | self._services.keys()
+        self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
+        self._clients = Clients(self._workload, self.network, clock, self.outbox)
+        self._generator = Generator(self._workload, self._clients, spec.nodes, spec.clients, clock, create_rng("rate"))
+        self._initializer = Initializer(
+            spec.nodes,
+            self._workload.setup_request(),
+            options.init_timeout_us,
+            self.network,
+            clock,
+            self.outbox,
+            self._clients.ready,
+        )
+        self._interceptor = Interceptor(self.network, clock, self.outbox)
+        self._leaders = LeaderTracker(len(spec.nodes), options.leader_type, options.leader_field, clock, self.outbox)
+        self._sampler = TrafficSampler(self.network)
+        self._finish_request: int | None = None
+        self._final_reads: FinalReads | None = None
+        self.finished_request: int | None = None
+        self.paused: set[NodeId] = set()
+
+    # ---- processes --------------------------------------------------------------------------------------------------
+
+    def connect(self, node: NodeId, epoch: int, pid: int) -> None:
+        self.network.set_up(node, True)
+        self._initializer.begin(node, epoch, pid)
+
+    def disconnect(self, node: NodeId) -> None:
+        """Handle the end of a node's stdout. Its process may still be running."""
+        self.network.set_up(node, False)
+        self._clients.ready.discard(node)
+        self._leaders.forget(node)
+
+    def forget_process(self, node: NodeId) -> None:
+        self._initializer.end(node)
+
+    def receive(self, node: NodeId, lines: list[bytes | None]) -> None:
+        """Route the lines that a node wrote. None stands for a line that was too long."""
+        network = self.network
+        for line in lines:
+            if line is None:
+                text = f"{node}: discarded a line of more than {LINE_BYTES_MAX >> 20} MiB on stdout; send less at once"
+                self.outbox.report_problem(node, "length", text)
+                continue
+            if node in self._initializer.handshakes:
+                self._initializer.handshakes[node].last_output = line
+            try:
+                message = parse_line(network.next_id(), node, line)
+            except InvalidMessage as error:
+                if line.strip():
+                    self.outbox.report_problem(node, "syntax", f"{node}: {error}")
+                continue
+            if message.dest in self._destinations:
+                if message.type in self._leaders.types and message.dest in self._nodes:
+                    self._leaders.observe(message)
+                network.send(message)
+            elif self._clients.exists(message.dest):
+                network.send(message)
+            else:
+                self._reject_destination(message)
+
+    def _reject_destination(self, message: Message) -> None:
+        node = message.sender
+        dest = message.dest[:TYPE_CHARS_MAX]
+        ordered = sorted_by_number(self._nodes)
+        known = f"{ordered[0]}-{ordered[-1]}" if len(ordered) > 3 else ", ".join(ordered)
+        self.outbox.report_problem(node, "dest", f"{node}: unknown dest {dest or '(empty)'} (nodes: {known})")
+        if message.header.msg_id is not None and message.header.in_reply_to is None:
+            body = error_body(ErrorCode.NODE_NOT_FOUND, f"unknown dest {dest}")
+            line = build_line(message.dest, node, {**body, "in_reply_to": message.header.msg_id})
+            self.network.send(parse_line(self.network.next_id(), CLIENTS, line))
+
+    def _deliver_locally(self, message: Message) -> None:
+        try:
+            if message.dest in self._services:
+                self._respond(message, self._services[message.dest].handle(message.src, decode_body(message)))
+            elif message.dest == SETUP_CLIENT:
+                self._initializer.receive(message)
+            else:
+                self._clients.receive(message)
+        except InvalidMessage as error:
+            # The node is not to blame for a message that an operator has changed.
+            severity = Severity.WARNING if message.is_edited else Severity.VIOLATION
+            self.outbox.report_problem(message.sender, f"response {severity}", f"{message.sender}: {error}", severity)
+
+    def _respond(self, request: Message, body: Body) -> None:
+        """Send a service's response to the request's `src`, which is a client if the request was forwarded."""
+        if request.src not in self._nodes and not self._clients.exists(request.src):
+            raise InvalidMessage(f"unknown src {request.src[:TYPE_CHARS_MAX]!r} in a request to {request.dest}")
+        if request.header.msg_id is not None:
+            body["in_reply_to"] = request.header.msg_id
+        self.network.send(parse_line(self.network.next_id(), request.dest, build_line(request.dest, request.src, body)))
+
+    # ---- time -------------------------------------------------------------------------------------------------------
+
+    def set_rate(self, rate: float) -> None:
+        self._generator.set_rate(rate)
+
+    def set_frozen(self, is_frozen: bool) -> None:
+        self.network.is_frozen = is_frozen
+        if not is_frozen:
+            self._interceptor.resume()
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        """The lab time at which `advance` next has work, or None."""
+        if self.network.is_frozen:
+            return None
+        source = self._final_reads or self._generator
+        return min((due for due in (self.network.next_due_us, source.next_due_us) if due is not None), default=None)
+
+    def advance(self) -> None:
+        """Deliver the messages and start the operations that are due."""
+        self.network.advance()
+        if not self.network.is_frozen:
+            (self._final_reads or self._generator).advance()
+
+    def tick(self, inspect: Callable[[NodeId], PipeState]) -> None:
+        """Handle timeouts and report the message log. Call this about every 50 ms."""
+        self._clients.expire()
+        self._initializer.expire(self.paused, inspect)
+        self._leaders.expire()
+        self._report_congestion()
+        self.outbox.release_problems()
+        for event in self.network.log.take():
+            self.outbox.emit(event)
+        if self._finish_request is not None and self._final_reads is None and self._generator.is_idle:
+            self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
+            nodes = sorted_by_number(self._clients.ready)
+            self._final_reads = FinalReads(self._workload, self._clients, nodes, self._clock, self._end_final_reads)
+
+    def _report_congestion(self) -> None:
+        for node, inbox in self.network.throttled.items():
+            text = f"{node} throttled: {inbox.queued} messages queued for {inbox.name}"
+            self.outbox.report_problem(node, "flood", text, Severity.WARNING)
+        while self.network.overflowed:
+            inbox = self.network.inboxes[self.network.overflowed.pop()]
+            text = f"dropping messages for {inbox.name}: {inbox.queued} are queued and it is not reading them"
+            self.outbox.report_problem(inbox.name, "overflow", text, Severity.WARNING)
+
+    def count_traffic(self) -> TrafficCounted:
+        """Return the counters, without those that come from pipes and processes."""
+        counts = self._sampler.sample(self._clock.machine_us)
+        nodes = tuple(
+            replace(
+                each,
+                pending=self._clients.count_pending(each.node),
+                round_trip_us=self.network.log.round_trip_us.get(each.node, 0),
+                unsolicited=self._clients.unsolicited.get(each.node, 0),
+            )
+            for each in counts.nodes
+        )
+        return replace(
+            counts,
+            nodes=nodes,
+            late=self._clients.late,
+            timeouts=self._clients.timeouts,
+            stale_leaders=self._leaders.stale_leaders,
+        )
+
+    # ---- commands ---------------------------------------------------------------------------------------------------
+
+    def execute(self, request: RunCommand) -> None:
+        """Run a command. Its `Response` reaches the outbox now, or when the command completes."""
+        try:
+            self._execute(request.request, parse(request.text, OWN_LAB))
+        except UsageError as error:
+            self.outbox.send(Response(request.request, False, str(error)))
+
+    def _execute(self, number: int, command: BaseCommand) -> None:
+        match command:
+            case own.Finish():
+                self._generator.set_rate(0)
+                self._interceptor.clear()
+                self._finish_request = number
+            case model.Put() | model.Get():
+                self._run_operation(number, command)
+            case own.Step():
+                message, text = self._interceptor.step(self.paused)
+                self.outbox.send(Response(number, True, text, message.dest))
+            case own.Send():
+                self.outbox.send(Response(number, True, self._send_manually(command)))
+            case _:
+                assert isinstance(command, own.Interception), "the supervisor runs all other commands"
+                self.outbox.send(Response(number, True, self._interceptor.execute(command)))
+
+    def _end_final_reads(self) -> None:
+        self._clients.abandon_timed_out()
+        self.finished_request = self._finish_request
+        self._finish_request = None
+        self._final_reads = None
+
+    def confirm_finish(self) -> None:
+        """Respond to `finish` if the final reads are complete. Report the last counters before calling this."""
+        if self.finished_request is not None:
+            self.outbox.release_problems(everything=True)
+            self.outbox.send(Response(self.finished_request))
+            self.finished_request = None
+
+    def _send_manually(self, command: own.Send) -> str:
+        sender = self._clients.create_unchecked()
+        sent = []
+        for number, node in enumerate(command.target, 1):
+            body = {"msg_id": number, **msgspec.json.decode(command.body)}
+            message = parse_line(self.network.next_id(), sender, build_line(sender, node, body))
+            message.is_manual = True
+            self.network.send(message)
+            sent.append(f"m{message.id} to {node}")
+        return f"{sender} sent {', '.join(sent)}"
+
+    def _run_operation(self, number: int, command: model.Put | model.Get) -> None:
+        nodes = sorted_by_number(self._clients.ready - self.paused)
+        if not nodes:
+            raise UsageError("no node is running")
+        node = self._leaders.leader if self._leaders.leader in nodes else nodes[self._rng.randrange(len(nodes))]
+        assert node is not None
+        key = _read_scalar(command.key)
+        if isinstance(command, model.Put):
+            operation = lin_kv.build_write(key, _read_scalar(command.value))
+        else:
+            operation = lin_kv.build_read(key)
+        self._clients.invoke(
+            self._clients.create(node), operation, partial(self._report_operation, number, command, node)
+        )
+
+    def _report_operation(
+        self, number: int, command: model.Put | model.Get, node: NodeId, outcome: str, result: Any
+    ) -> None:
+        if outcome != "ok":
+            effect = "; the outcome is unknown" if outcome == "info" else ""
+            response = Response(number, False, f"{result} (request sent to {node}){effect}")
+        elif isinstance(command, model.Put):
+            response = Response(number, True, f"written by {node}")
+        elif result[0] is None:
+            response = Response(number, True, f"{command.key} does not exist ({node})")
+        else:
+            value = (result[0] if isinstance(result[0], str) else canonical_json(result[0]))[:_SHOWN_VALUE_CHARS_MAX]
+            response = Response(number, True, f"{command.key} = {value} ({node})", value)
+        self.outbox.send(response)
+
+
+def _read_scalar(text: str) -> int | str:
+    """Convert a word of a command to JSON. The workload's keys and values are integers."""
+    return int(text) if _INTEGER.match(text) else text

@@ -1,0 +1,120 @@
+"""Schedules a workload's operations at a given rate, and its final reads."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import Any, Final
+
+from cluster.core.types import MS, SECOND, Micros, NodeId, Rng
+from cluster.maelstrom.clients import Clients
+from cluster.maelstrom.outbox import Clock
+from cluster.maelstrom.workloads.base import Client, Operation, Workload
+
+CONVERGENCE_US: Final[Micros] = 10 * SECOND
+_ROUND_INTERVAL_US: Micros = 250 * MS
+# A round that never ends, such as polls of a log that keeps growing, is cut off after this long.
+_FINAL_READS_MAX_US: Micros = 6 * CONVERGENCE_US
+# Operations that were due longer ago than this are skipped, so that a stall is not followed by a burst.
+_BACKLOG_US: Micros = 20 * MS
+
+
+class Generator:
+    """Starts each operation on a random idle client. Client number i always uses node number i modulo the count."""
+
+    def __init__(
+        self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], count: int, clock: Clock, rng: Rng
+    ) -> None:
+        self._workload = workload
+        self._clients = clients
+        self._clock = clock
+        self._rng = rng
+        self._count = count
+        self._idle = [clients.create(nodes[number % len(nodes)]) for number in range(count)]
+        self._rate = 0.0
+        self._due_us = 0.0
+
+    @property
+    def is_idle(self) -> bool:
+        return len(self._idle) == self._count
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        return int(self._due_us) if self._rate and self._idle else None
+
+    def set_rate(self, rate: float) -> None:
+        self._rate = rate
+        self._due_us = self._clock.lab_us
+
+    def advance(self) -> None:
+        """Start the operations that are due."""
+        now_us = self._clock.lab_us
+        while self._rate and self._idle and self._due_us <= now_us:
+            self._due_us = max(self._due_us, now_us - _BACKLOG_US) + 2 * self._rng.random() * SECOND / self._rate
+            client = self._idle.pop(self._rng.randrange(len(self._idle)))
+            self._clients.invoke(client, self._workload.next_operation(client), partial(self._release, client))
+
+    def _release(self, client: Client, _outcome: str, _value: Any) -> None:
+        self._idle.append(client)
+
+
+class FinalReads:
+    """Repeats rounds of final reads on the given nodes until they converge or `CONVERGENCE_US` has passed."""
+
+    def __init__(
+        self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], clock: Clock, on_done: Callable[[], None]
+    ) -> None:
+        self._workload = workload
+        self._clients = clients
+        self._clock = clock
+        self._on_done = on_done
+        self._readers = [clients.create(node) for node in nodes]
+        self._began_us = clock.lab_us
+        self._round_due_us: Micros | None = clock.lab_us  # None during a round
+        self._rounds: dict[Client, Iterator[Operation]] = {}
+        self._waiting: list[Client] = []  # the readers that can start their next operation
+        self._succeeded: list[NodeId] = []
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        is_blocked = bool(self._rounds) and not self._waiting
+        return self._round_due_us or (None if is_blocked else self._clock.lab_us)
+
+    def advance(self) -> None:
+        now_us = self._clock.lab_us
+        if self._round_due_us is not None:
+            if now_us < self._round_due_us:
+                return
+            self._round_due_us = None
+            self._rounds = {reader: self._workload.final_operations(reader) for reader in self._readers}
+            self._waiting = list(self._readers)
+            self._succeeded = []
+        while self._waiting:
+            self._continue_round(self._waiting.pop())
+        if self._rounds:
+            return
+        if self._has_converged() or now_us - self._began_us >= CONVERGENCE_US:
+            self._on_done()
+        else:
+            self._round_due_us = now_us + _ROUND_INTERVAL_US
+
+    def _continue_round(self, reader: Client) -> None:
+        operation = next(self._rounds[reader], None)
+        if operation is None:
+            self._succeeded.append(reader.node)
+        if operation is None or self._clock.lab_us - self._began_us > _FINAL_READS_MAX_US:
+            del self._rounds[reader]
+        else:
+            self._clients.invoke(reader, operation, partial(self._handle_result, reader), is_final=True)
+
+    def _handle_result(self, reader: Client, outcome: str, _value: Any) -> None:
+        if outcome == "ok":
+            self._waiting.append(reader)
+        else:
+            del self._rounds[reader]
+
+    def _has_converged(self) -> bool:
+        if not self._readers:
+            return True
+        needed = len(self._readers) if self._workload.reads_every_node else 1
+        return len(self._succeeded) >= needed and self._workload.has_converged(self._succeeded)

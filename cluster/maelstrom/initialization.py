@@ -1,0 +1,143 @@
+"""Sends `init` and the workload's setup request to each new node process, and reports when the node is ready."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.maelstrom.clients import SETUP_CLIENT, decode_response, report_unsupported
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.errors import ErrorCode, describe_code
+from cluster.maelstrom.message import Body, InvalidMessage, Message, build_line, parse_line, quote, quote_value
+from cluster.maelstrom.network import Network
+from cluster.maelstrom.outbox import Clock, Outbox
+from cluster.telemetry.events import NodeReady
+
+
+@dataclass(slots=True)
+class _Handshake:
+    epoch: int
+    pid: int
+    request_type: str = ""  # empty until `init` is sent
+    msg_id: int = 0
+    sent_us: Micros = 0
+    last_output: bytes = b""
+
+
+@dataclass(frozen=True, slots=True)
+class PipeState:
+    """What the router knows about a silent node: its unread input, and output that lacks a newline."""
+
+    unread_lines: int = 0
+    partial_output: bytes = b""
+    is_closed: bool = False
+
+
+class Initializer:
+    """Tracks the handshakes. `init` is the first line that every process reads.
+
+    A failed handshake is fatal at the start of a run, and a protocol violation after a restart.
+    """
+
+    def __init__(
+        self,
+        nodes: Sequence[NodeId],
+        setup_request: Body | None,
+        timeout_us: Micros,
+        network: Network,
+        clock: Clock,
+        outbox: Outbox,
+        ready: set[NodeId],
+    ) -> None:
+        self._nodes = nodes
+        self._setup_request = setup_request
+        self._timeout_us = timeout_us
+        self._network = network
+        self._clock = clock
+        self._outbox = outbox
+        self._ready = ready
+        self._last_msg_id = 0
+        self._has_sent_init = False
+        self._has_started = False
+        self.handshakes: dict[NodeId, _Handshake] = {}
+
+    def begin(self, node: NodeId, epoch: int, pid: int) -> None:
+        """Initialize a new process. The first ones wait for each other, so that no message precedes an `init`."""
+        self.handshakes[node] = _Handshake(epoch, pid)
+        if self._has_sent_init or len(self.handshakes) == len(self._nodes):
+            self._has_sent_init = True
+            for name in [name for name, handshake in self.handshakes.items() if not handshake.request_type]:
+                self._send(name, {"type": "init", "node_id": name, "node_ids": list(self._nodes)})
+
+    def end(self, node: NodeId) -> None:
+        """Cancel the handshake of a process that has exited."""
+        self.handshakes.pop(node, None)
+
+    def _send(self, node: NodeId, request: Body) -> None:
+        self._last_msg_id += 1
+        handshake = self.handshakes[node]
+        handshake.request_type = request["type"]
+        handshake.msg_id = self._last_msg_id
+        handshake.sent_us = self._clock.lab_us
+        handshake.last_output = b""
+        line = build_line(SETUP_CLIENT, node, {**request, "msg_id": self._last_msg_id})
+        self._network.send_immediately(parse_line(self._network.next_id(), SETUP_CLIENT, line))
+
+    def receive(self, message: Message) -> None:
+        """Handle a message for the setup client. Raise `InvalidMessage` if no handshake expects one."""
+        node = message.sender
+        handshake = self.handshakes.get(node)
+        number = message.header.in_reply_to
+        if handshake is None:
+            raise InvalidMessage(
+                f"unexpected {message.type or 'message'} for {SETUP_CLIENT}, which has no request pending"
+            )
+        request_type = handshake.request_type
+        try:
+            if type(number) is not int or number != handshake.msg_id:
+                expected = f'"in_reply_to": {handshake.msg_id}'
+                raise InvalidMessage(f"the response to {request_type} needs {expected}, got {quote_value(number)}")
+            body = decode_response(message, request_type)
+        except InvalidMessage as error:
+            self._fail(node, f"{node}: {error}")
+            return
+        if body["type"] == "error":
+            if request_type == "init" or body["code"] != ErrorCode.NOT_SUPPORTED:
+                detail = f": {quote_value(body['text'])}" if "text" in body else ""
+                self._fail(node, f"{node} rejected {request_type} with {describe_code(body['code'])}{detail}")
+                return
+            report_unsupported(self._outbox, node, request_type)
+        if request_type == "init" and self._setup_request is not None:
+            self._send(node, self._setup_request)
+            return
+        del self.handshakes[node]
+        self._ready.add(node)
+        self._has_started |= len(self._ready) == len(self._nodes)
+        self._outbox.emit(NodeReady(node, self._clock.machine_us, handshake.epoch, handshake.pid, 0, 0))
+
+    def expire(self, paused: set[NodeId], inspect: Callable[[NodeId], PipeState]) -> None:
+        """Fail the handshakes that have timed out. The timeout restarts while a fault pauses the node."""
+        for node, handshake in list(self.handshakes.items()):
+            if node in paused:
+                handshake.sent_us = self._clock.lab_us
+            elif handshake.request_type and self._clock.lab_us - handshake.sent_us >= self._timeout_us:
+                self._fail(node, self._explain_timeout(node, handshake, inspect(node)))
+
+    def _explain_timeout(self, node: NodeId, handshake: _Handshake, pipes: PipeState) -> str:
+        request = handshake.request_type
+        duration = f"{self._timeout_us / SECOND:g} s"
+        if pipes.is_closed:
+            return f"{node} closed its stdout without responding to {request}"
+        if pipes.partial_output:
+            return f"{node} wrote {quote(pipes.partial_output)} without a newline; end every message with one"
+        if pipes.unread_lines and not handshake.last_output:
+            return f"{node} did not read {request} within {duration}; read messages from stdin, one per line"
+        if handshake.last_output:
+            return f"{node} sent no {request}_ok within {duration}; its last output was {quote(handshake.last_output)}"
+        advice = "flush stdout" if request == "init" else "check --workload"
+        return f"{node} read {request} but sent nothing for {duration}; {advice}"
+
+    def _fail(self, node: NodeId, text: str) -> None:
+        del self.handshakes[node]
+        self._outbox.report_problem(node, "init", text, Severity.VIOLATION if self._has_started else Severity.FATAL)

@@ -1,0 +1,183 @@
+"""Executes the commands that hold, deliver, drop, delay, duplicate and edit single messages, and breakpoints."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.commands.verbs import own
+from cluster.core.errors import UNDECODABLE, UsageError
+from cluster.maelstrom.control import BreakpointHit
+from cluster.maelstrom.message import Message, parse_line
+from cluster.maelstrom.network import Network
+from cluster.maelstrom.outbox import Clock, Outbox
+from cluster.telemetry.traffic import InterceptionChanged
+
+RULES_MAX = 32
+
+
+@dataclass(slots=True)
+class _ActiveRule:
+    rule: own.Hold | own.Break
+    matched: int = 0
+
+    def matches(self, message: Message) -> bool:
+        rule = self.rule
+        return (
+            rule.type in (own.ANY_TYPE, message.type)
+            and (not rule.senders or message.sender in rule.senders)
+            and (not rule.receivers or message.dest in rule.receivers)
+        )
+
+    @property
+    def text(self) -> str:
+        return replace(self.rule, times=self.rule.times and self.rule.times - self.matched).canonical()
+
+
+def _describe(message: Message) -> str:
+    return f"m{message.id} ({message.type or 'no type'} from {message.sender} to {message.dest})"
+
+
+class Interceptor:
+    """Holds the `hold` and `break` rules. Its commands raise `UsageError` if they do not apply."""
+
+    def __init__(self, network: Network, clock: Clock, outbox: Outbox) -> None:
+        self._network = network
+        self._clock = clock
+        self._outbox = outbox
+        self._rules: list[_ActiveRule] = []
+        self._stopped_at: Message | None = None
+        self._exempt: set[int] = set()  # delayed by an operator, and so not intercepted again
+
+    def execute(self, command: own.Interception) -> str:
+        """Run a command other than `send`, and describe the result."""
+        match command:
+            case own.Hold() | own.Break():
+                return self._add_rule(command)
+            case own.ClearRules(kind=kind):
+                return self._clear_rules(kind)
+            case own.Deliver(everything=True):
+                if not self._network.held:
+                    raise UsageError("no message is held: hold some first, as in 'hold * to n1'")
+                return f"messages delivered: {self._deliver_held()}"
+            case own.Duplicate(message=number):
+                original = self._network.log.recent.get(number) or self._select(number)
+                return self._deliver(self._network.duplicate(original, is_manual=True))
+            case own.Edit():
+                return self._edit(self._select(command.message), command)
+        assert isinstance(command, own.MessageCommand), "the engine handles `send`"
+        message = self._select(command.message)
+        self._withdraw(message)
+        message.is_manual = True
+        if isinstance(command, own.Drop):
+            self._network.drop_now(message)
+            return f"dropped {_describe(message)}"
+        if isinstance(command, own.Delay):
+            self._exempt.add(message.id)
+            self._network.reschedule(message, command.delay_us)
+            return f"delayed {_describe(message)}"
+        return self._deliver(message)
+
+    def step(self, paused: set[str]) -> tuple[Message, str]:
+        """Deliver the next message whose receiver is not paused. Return it, and a description of the result."""
+        message = self._stopped_at or self._network.next_in_flight(
+            lambda each: each.dest not in paused and not self._matches_hold_rule(each)
+        )
+        if message is None:
+            raise UsageError("no message is in flight: use 'resume' to let the nodes' timers run")
+        self._withdraw(message)
+        return message, self._deliver(message)
+
+    def resume(self) -> None:
+        """Deliver the message at which a breakpoint stopped the lab, if it is still there."""
+        if (message := self._stopped_at) is not None:
+            self._withdraw(message)
+            self._network.deliver_now(message)
+
+    def clear(self) -> None:
+        """Remove all rules and deliver all held messages."""
+        if self._rules or self._network.held:
+            self._rules.clear()
+            self._deliver_held()
+
+    def _add_rule(self, rule: own.Hold | own.Break) -> str:
+        if len(self._rules) >= RULES_MAX:
+            raise UsageError(f"too many rules (maximum {RULES_MAX}): remove them with 'hold off' or 'break off'")
+        self._rules.append(_ActiveRule(rule))
+        self._publish()
+        return rule.canonical()
+
+    def _clear_rules(self, kind: str) -> str:
+        self._rules = [active for active in self._rules if active.rule.verb != kind]
+        self._publish()
+        return f"hold off; messages delivered: {self._deliver_held()}" if kind == "hold" else "breakpoints removed"
+
+    def _publish(self) -> None:
+        self._network.should_hold = self._should_hold if self._rules else None
+        rules = tuple(active.text for active in self._rules)
+        self._outbox.emit(
+            InterceptionChanged(self._clock.machine_us, rules, self._stopped_at.id if self._stopped_at else 0)
+        )
+
+    def _matches_hold_rule(self, message: Message) -> bool:
+        return any(isinstance(active.rule, own.Hold) and active.matches(message) for active in self._rules)
+
+    def _should_hold(self, message: Message) -> bool:
+        if message.id in self._exempt:
+            self._exempt.remove(message.id)
+            return False
+        active = next((active for active in self._rules if active.matches(message)), None)
+        if active is None:
+            return False
+        active.matched += 1
+        if active.matched == active.rule.times:
+            self._rules.remove(active)
+        if isinstance(active.rule, own.Break):
+            self._stopped_at = message
+            self._network.is_frozen = True
+            self._outbox.send(BreakpointHit())
+        else:
+            message.is_manual = True
+        if active.rule.times or self._stopped_at is message:
+            self._publish()
+        return True
+
+    def _select(self, number: int) -> Message:
+        if number:
+            message = self._network.find(number)
+            if message is None:
+                raise UsageError(f"m{number} is not held or in flight")
+            return message
+        if not self._network.held:
+            raise UsageError("no message is held: name one, as in m1207, or hold some first, as in 'hold * to n1'")
+        return self._stopped_at or self._network.held[min(self._network.held)]
+
+    def _withdraw(self, message: Message) -> None:
+        self._network.withdraw(message)
+        if message is self._stopped_at:
+            self._stopped_at = None
+            self._publish()
+
+    def _deliver(self, message: Message) -> str:
+        reason = self._network.deliver_now(message)
+        return f"dropped {_describe(message)}: {reason}" if reason else f"delivered {_describe(message)}"
+
+    def _deliver_held(self) -> int:
+        messages = self._network.withdraw_held()
+        self._stopped_at = None
+        self._publish()
+        return sum(not self._network.deliver_now(message) for message in messages)
+
+    def _edit(self, message: Message, edit: own.Edit) -> str:
+        try:
+            document = msgspec.json.decode(message.line)
+        except UNDECODABLE as error:
+            raise UsageError(f"cannot edit {_describe(message)}: {error}") from error
+        if not isinstance(document["body"], dict):
+            raise UsageError(f"cannot edit {_describe(message)}: its body is not a JSON object")
+        document["body"][edit.field] = msgspec.json.decode(edit.value)
+        message.is_manual = True
+        self._network.rewrite(message, parse_line(message.id, message.sender, msgspec.json.encode(document)))
+        return f"set {edit.field}={edit.value} in {_describe(message)}"

@@ -1,0 +1,118 @@
+"""Infers the leader from the messages between nodes.
+
+A node *claims* leadership by sending the leader's message type, such as `append_entries`, to at least half the nodes.
+The leader is the claimant with the highest term, or the latest one if the messages have no term.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import SECOND, Micros, NodeId, Role
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.message import Message
+from cluster.maelstrom.outbox import Clock, Outbox
+from cluster.telemetry.events import RoleTaken
+
+# A claim ends after this long without a message. It is several times the slowest usual heartbeat interval.
+SILENCE_US: Final[Micros] = 3 * SECOND
+
+_DEFAULT_TYPES = frozenset(
+    spelling
+    for words in (("append", "entries"), ("append", "entries", "request"), ("append", "entries", "req"))
+    for spelling in (
+        "_".join(words),
+        "-".join(words),
+        "_".join(words).upper(),
+        "".join(words),
+        "".join(map(str.title, words)),
+        words[0] + "".join(map(str.title, words[1:])),
+    )
+)
+_TERM_MAX = 2**62
+
+
+@dataclass(slots=True)
+class _Claim:
+    term: int
+    last_us: Micros
+    receivers: set[str] = field(default_factory=set)
+    is_established: bool = False
+
+
+class LeaderTracker:
+    """Emits `RoleTaken` when the leader changes. Call `observe` for messages between nodes of one of the `types`."""
+
+    def __init__(self, nodes: int, kind: str, term_field: str, clock: Clock, outbox: Outbox) -> None:
+        self.types = frozenset((kind,)) if kind else _DEFAULT_TYPES
+        self._nodes = nodes
+        self._clock = clock
+        self._outbox = outbox
+        names = {"term": term_field or "\0", "capitalized": "Term" if not kind else "\0\0"}
+        body = msgspec.defstruct("Body", [(name, Any, None) for name in names], rename=names)
+        line = msgspec.defstruct("Line", [("body", body)])
+        self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(line).decode
+        self._claims: dict[NodeId, _Claim] = {}
+        self.leader: NodeId | None = None
+        self._term = 0
+        self._leader_of_term: NodeId | None = None
+
+    @property
+    def stale_leaders(self) -> dict[NodeId, int]:
+        claims = self._claims.items()
+        return {node: claim.term for node, claim in claims if claim.is_established and node != self.leader}
+
+    def observe(self, message: Message) -> None:
+        term = self._read_term(message)
+        claim = self._claims.get(message.sender)
+        if claim is None or claim.term != term:
+            claim = self._claims[message.sender] = _Claim(term, 0)
+        claim.last_us = self._clock.lab_us
+        if not claim.is_established:
+            claim.receivers.add(message.dest)
+            if 2 * len(claim.receivers) >= self._nodes:
+                claim.is_established = True
+                self._establish(message.sender, term, f"sent {message.type} to {len(claim.receivers)} nodes")
+
+    def _read_term(self, message: Message) -> int:
+        try:
+            body = self._decode(message.line).body
+        except UNDECODABLE:
+            return 0
+        term = body.capitalized if body.term is None else body.term
+        return term if type(term) is int and 0 < term < _TERM_MAX else 0
+
+    def _establish(self, node: NodeId, term: int, why: str) -> None:
+        if term < self._term:
+            return
+        # Of two nodes, a follower that responds with the same type would look like a second leader.
+        if term and term == self._term and node != self._leader_of_term and self._nodes > 2:
+            text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
+            self._outbox.report_problem(node, "two-leaders", text, Severity.TWO_LEADERS)
+        self.leader = self._leader_of_term = node
+        self._term = term
+        self._outbox.emit(RoleTaken(node, self._clock.machine_us, Role.LEADER.value, term, node, why))
+
+    def forget(self, node: NodeId) -> None:
+        """End the claim of a node whose process has exited."""
+        self._claims.pop(node, None)
+        if node == self.leader:
+            self.leader = None
+
+    def expire(self) -> None:
+        """End the claims of silent nodes. Without terms, a remaining claimant becomes the leader."""
+        for node, claim in list(self._claims.items()):
+            if self._clock.lab_us - claim.last_us > SILENCE_US:
+                self.forget(node)
+                if claim.is_established:
+                    why = f"sent no leader message for {SILENCE_US // SECOND} s"
+                    self._outbox.emit(
+                        RoleTaken(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, why)
+                    )
+        if self.leader is None and not self._term and (remaining := self.stale_leaders):
+            self._establish(next(iter(remaining)), 0, "still sends leader messages")

@@ -1,0 +1,173 @@
+"""Parses and builds the lines of the Maelstrom protocol.
+
+Invariant: a node's line is delivered byte for byte. Routing reads only `src`, `dest` and the fields of `Header`.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import Micros
+
+LINE_BYTES_MAX: Final = 4 * 1024 * 1024
+TYPE_CHARS_MAX: Final = 64
+_QUOTED_CHARS_MAX = 80
+
+Body = dict[str, Any]
+
+
+class InvalidMessage(Exception):
+    """A node's output violates the protocol. The text says how, and what to change."""
+
+
+class Header(msgspec.Struct, gc=False):
+    """The body fields that routing reads. Bodies between nodes are arbitrary, so the fields may have any type."""
+
+    type: Any = None
+    msg_id: Any = None
+    in_reply_to: Any = None
+
+
+class Envelope(msgspec.Struct, gc=False):
+    src: str
+    dest: str
+    body: Header
+
+
+class _RawEnvelope(msgspec.Struct, gc=False):
+    src: str
+    dest: str
+    body: msgspec.Raw
+
+
+class Message(msgspec.Struct, gc=False, eq=False):
+    """A message inside the router.
+
+    Attributes:
+        line: The JSON text, without the newline.
+        sender: The process that wrote the line. Faults apply to it, not to `src`, which a node can forge.
+        type: The body's type, or "" if it has none.
+        due_us: The lab time of the delivery.
+        fault: The ID of the fault that delayed or dropped the message, or 0.
+    """
+
+    id: int
+    line: bytes
+    sender: str
+    src: str
+    dest: str
+    type: str
+    header: Header
+    due_us: Micros = 0
+    fault: int = 0
+    is_logged: bool = False
+    is_manual: bool = False
+    is_edited: bool = False
+
+
+_decode_envelope = msgspec.json.Decoder(Envelope).decode
+_decode_raw_envelope = msgspec.json.Decoder(_RawEnvelope).decode
+_encode_sorted = msgspec.json.Encoder(order="sorted").encode
+
+
+def parse_line(number: int, sender: str, line: bytes) -> Message:
+    """Parse one line of a process's output into message `number`. Raise `InvalidMessage` if it is malformed."""
+    try:
+        envelope = _decode_envelope(line)
+        if not line.isascii():
+            line.decode()  # the decoder does not validate the fields that it skips
+    except UNDECODABLE:
+        envelope = _parse_unusual_line(line)
+    header = envelope.body
+    kind = header.type[:TYPE_CHARS_MAX] if type(header.type) is str else ""
+    return Message(number, line, sender, envelope.src, envelope.dest, kind, header)
+
+
+def _parse_unusual_line(line: bytes) -> Envelope:
+    """Accept a message whose body is not an object, or explain what is wrong with the line."""
+    try:
+        document = msgspec.json.decode(line.decode())
+    except UnicodeDecodeError:
+        raise InvalidMessage(f"invalid UTF-8 on stdout: {quote(line)}") from None
+    except UNDECODABLE:
+        advice = "write each message on one line" if line.lstrip().startswith(b"{") else "log to stderr"
+        raise InvalidMessage(f"invalid JSON on stdout: {quote(line)}; {advice}") from None
+    if not isinstance(document, dict):
+        raise InvalidMessage(f"expected a JSON object on stdout, got {quote(line)}; log to stderr")
+    for field in ("src", "dest", "body"):
+        if field not in document:
+            raise InvalidMessage(f'message has no "{field}": {quote(line)}')
+        if field != "body" and not isinstance(document[field], str):
+            raise InvalidMessage(f'"{field}" must be a string: {quote(line)}')
+    return Envelope(document["src"], document["dest"], Header())
+
+
+def build_line(src: str, dest: str, body: Any) -> bytes:
+    return msgspec.json.encode({"src": src, "dest": dest, "body": body})
+
+
+def raw_body(message: Message) -> bytes:
+    """Return the JSON text of the body."""
+    return bytes(_decode_raw_envelope(message.line).body)
+
+
+def decode_body(message: Message) -> Body:
+    """Return the body. Raise `InvalidMessage` unless it is an object with a string `type`."""
+    try:
+        body = msgspec.json.decode(raw_body(message))
+    except UNDECODABLE as error:
+        raise InvalidMessage(f"cannot decode the body for {message.dest}: {error}") from None
+    if not isinstance(body, dict) or not message.type:
+        raise InvalidMessage(f'the body for {message.dest} has no "type": {quote(raw_body(message))}')
+    return body
+
+
+def canonical_json(value: Any) -> str:
+    """Return JSON text that is equal for equal values."""
+    if type(value) is float and value.is_integer():
+        value = int(value)
+    return _encode_sorted(value).decode()
+
+
+def quote(data: bytes) -> str:
+    """Return the start of a node's output for an error message."""
+    text = data[: 4 * _QUOTED_CHARS_MAX].decode(errors="replace").strip()
+    if len(text) > _QUOTED_CHARS_MAX:
+        text = text[:_QUOTED_CHARS_MAX] + "…"
+    return text if text.startswith(("{", "[", '"')) else f'"{text}"'
+
+
+def quote_value(value: Any) -> str:
+    text = msgspec.json.encode(value).decode()
+    return text if len(text) <= _QUOTED_CHARS_MAX else text[:_QUOTED_CHARS_MAX] + "…"
+
+
+class LineSplitter:
+    """Splits a byte stream into lines. A line over `bytes_max` is discarded whole, and returned as None."""
+
+    def __init__(self, bytes_max: int = LINE_BYTES_MAX) -> None:
+        self._bytes_max = bytes_max
+        self._is_discarding = False
+        self.partial = bytearray()
+
+    def feed(self, data: bytes) -> list[bytes | None]:
+        """Return the lines that `data` completes. `data` must be shorter than the limit."""
+        *complete, rest = data.split(b"\n")
+        lines: list[bytes | None] = list(complete)
+        if complete and self._is_discarding:
+            self._is_discarding = False
+            del lines[0]
+        elif complete and self.partial:
+            self.partial += complete[0]
+            lines[0] = bytes(self.partial) if len(self.partial) <= self._bytes_max else None
+            self.partial.clear()
+        if rest and not self._is_discarding:
+            self.partial += rest
+            if len(self.partial) > self._bytes_max:
+                self.partial.clear()
+                self._is_discarding = True
+                lines.append(None)
+        return lines

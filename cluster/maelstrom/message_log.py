@@ -1,0 +1,119 @@
+"""Builds the `MessageRecord`s of the timeline, up to a rate limit, and infers the cause of each message."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.core.types import MS, SECOND, Micros
+from cluster.maelstrom.message import TYPE_CHARS_MAX, Message, raw_body
+from cluster.maelstrom.outbox import Clock
+from cluster.telemetry.traffic import BODY_CHARS_MAX, HELD, IN_FLIGHT, MessageRecord, MessagesLogged
+
+RECORDS_PER_S_MAX: Final = 2_000
+# A message that follows its sender's last input by more than this is attributed to a timer.
+INPUT_GAP_US: Final[Micros] = 50 * MS
+
+_RECENT_MAX = 2_000
+_RECENT_LINE_BYTES_MAX = 4_096
+_BATCH_RECORDS_MAX = 500
+_ROUND_TRIP_WEIGHT = 8
+
+
+class MessageLog:
+    """Records messages and their state changes.
+
+    Attributes:
+        budget: How many more messages may be recorded before the next `take`.
+        skipped: The messages that were not recorded since the last `take`. The caller counts them.
+        recent: The last recorded messages of ordinary size, by ID, so that `dup` can repeat one.
+        round_trip_us: The smoothed response time of each process.
+    """
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._undelivered: dict[int, MessageRecord] = {}
+        self._changed: dict[int, MessageRecord] = {}
+        self._requests: dict[tuple[str, int], tuple[int, Micros]] = {}  # (src, msg_id) -> (message ID, lab time)
+        self._refilled_us: Micros = 0
+        self.budget = RECORDS_PER_S_MAX
+        self.skipped = 0
+        self.recent: dict[int, Message] = {}
+        self.round_trip_us: dict[str, Micros] = {}
+
+    def add(self, message: Message, cause: int = 0, cause_kind: str = "") -> None:
+        """Record a new message. A response gets its request as the cause, instead of the given one."""
+        self.budget -= 1
+        message.is_logged = True
+        if (request := self._match_request(message)) and not message.is_manual:
+            cause = request
+            cause_kind = "request"
+        self._undelivered[message.id] = self._changed[message.id] = MessageRecord(
+            id=message.id,
+            sent_us=self._clock.machine_us,
+            sender=message.sender,
+            src=message.src[:TYPE_CHARS_MAX],
+            dest=message.dest,
+            type=message.type,
+            body=_body_text(message),
+            size_bytes=len(message.line) + 1,
+            state=IN_FLIGHT,
+            changed_us=self._clock.machine_us,
+            cause=cause,
+            cause_kind=cause_kind,
+            is_manual=message.is_manual,
+        )
+        if len(message.line) <= _RECENT_LINE_BYTES_MAX:
+            self.recent[message.id] = message
+
+    def _match_request(self, message: Message) -> int:
+        """Remember a request, and return the ID of the request that the message responds to, or 0."""
+        header = message.header
+        if type(header.msg_id) is int:
+            self._requests[message.src, header.msg_id] = (message.id, self._clock.lab_us)
+        if type(header.in_reply_to) is not int:
+            return 0
+        request, sent_us = self._requests.pop((message.dest, header.in_reply_to), (0, 0))
+        if request:
+            sample_us = self._clock.lab_us - sent_us
+            smoothed_us = self.round_trip_us.get(message.sender, sample_us)
+            self.round_trip_us[message.sender] = smoothed_us + (sample_us - smoothed_us) // _ROUND_TRIP_WEIGHT
+        return request
+
+    def update(self, message: Message, state: str, reason: str = "") -> None:
+        """Record the new state of a message for which `add` was called."""
+        record = self._undelivered.pop(message.id)
+        self._changed[message.id] = record = replace(
+            record,
+            state=state,
+            reason=reason,
+            changed_us=self._clock.machine_us,
+            fault=message.fault,
+            is_manual=message.is_manual,
+            body=_body_text(message) if message.is_manual else record.body,
+        )
+        if state in (IN_FLIGHT, HELD):
+            self._undelivered[message.id] = record
+
+    def take(self) -> list[MessagesLogged]:
+        """Return the changes since the last call, and refill the budget."""
+        now_us = self._clock.machine_us
+        self.budget = min(RECORDS_PER_S_MAX, self.budget + (now_us - self._refilled_us) * RECORDS_PER_S_MAX // SECOND)
+        self._refilled_us = now_us
+        if len(self.recent) > 2 * _RECENT_MAX:
+            self.recent = dict(list(self.recent.items())[-_RECENT_MAX:])
+        if len(self._requests) > 2 * _RECENT_MAX:
+            self._requests = dict(list(self._requests.items())[-_RECENT_MAX:])
+        records = tuple(self._changed.values())
+        self._changed.clear()
+        events = [
+            MessagesLogged(now_us, records[start : start + _BATCH_RECORDS_MAX], 0 if start else self.skipped)
+            for start in range(0, max(len(records), bool(self.skipped)), _BATCH_RECORDS_MAX)
+        ]
+        self.skipped = 0
+        return events
+
+
+def _body_text(message: Message) -> str:
+    return raw_body(message)[:BODY_CHARS_MAX].decode(errors="ignore")

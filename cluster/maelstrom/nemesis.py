@@ -1,0 +1,45 @@
+"""Chooses the faults of `--nemesis`, as commands."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections.abc import Sequence
+
+from cluster.core.types import NodeId, Rng
+
+NEMESES = ("partition", "pause", "kill")
+_ENUMERATED_MAX = 1_000
+
+
+class Nemesis:
+    """Alternates between the given kinds of faults.
+
+    A partition puts the leader in a minority. One partition proves little, because a bug may depend on which peers are
+    with the leader, so successive partitions use every possible set of peers. Pauses and kills rotate through all
+    nodes. Without a leader, the partitions do too.
+    """
+
+    def __init__(self, kinds: Sequence[str], nodes: Sequence[NodeId], rng: Rng) -> None:
+        self._kinds = itertools.cycle(kinds)
+        self._nodes = list(nodes)
+        self._rng = rng
+        order = rng.sample(self._nodes, len(nodes))
+        self._rotations = {kind: itertools.cycle(order) for kind in kinds}
+        self._peer_count = max(0, (len(nodes) - 1) // 2 - 1)
+        self._unused_peers: dict[NodeId, list[tuple[NodeId, ...]]] = {}
+
+    def next_fault(self, leader: NodeId | None) -> str:
+        kind = next(self._kinds)
+        if kind != "partition":
+            return f"{'crash' if kind == 'kill' else 'pause'} {next(self._rotations[kind])}"
+        node = leader or next(self._rotations[kind])
+        return f"partition {','.join((node, *self._choose_peers(node)))} | rest"
+
+    def _choose_peers(self, node: NodeId) -> Sequence[NodeId]:
+        others = [other for other in self._nodes if other != node]
+        if math.comb(len(others), self._peer_count) > _ENUMERATED_MAX:
+            return self._rng.sample(others, self._peer_count)
+        unused = self._unused_peers.get(node) or list(itertools.combinations(others, self._peer_count))
+        self._unused_peers[node] = unused
+        return unused.pop(self._rng.randrange(len(unused)))

@@ -1,0 +1,414 @@
+"""The simulated network between nodes, clients and services: faults, latency, backpressure and held messages.
+
+Invariants:
+- Link faults apply between two nodes only, and to the sending process rather than to `src`.
+- A partition is checked when a message is sent, and again when it is delivered.
+- Without faults or jitter, each link is FIFO.
+- The messages queued for one receiver are bounded (see `Inbox`).
+"""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections import Counter, deque
+from collections.abc import Callable, Iterable
+from typing import Final
+
+from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.faults.plan import FaultPlan, LinkFault, decide
+from cluster.maelstrom.message import Message
+from cluster.maelstrom.message_log import INPUT_GAP_US, MessageLog
+from cluster.maelstrom.outbox import Clock
+from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MAX, IN_FLIGHT, TYPES_MAX
+
+QUEUE_MESSAGES_MAX: Final = 10_000
+QUEUE_BYTES_MAX: Final = 8 * 1024 * 1024
+# Throttling takes effect only after the current read, and never applies to clients and services.
+_OVERFLOW_FACTOR = 3
+# After this long, a full queue drops messages instead of throttling senders. Otherwise a paused node would stop all
+# the others, and two nodes that flood each other would deadlock.
+STALL_US: Final[Micros] = SECOND
+OTHER_TYPES: Final = "(other)"
+
+
+class Inbox:
+    """The messages on their way to one node or service, or to the clients.
+
+    Attributes:
+        queued: The messages that are in flight, held or in `buffer`.
+        buffer: A node's delivered lines, until the router writes them to its stdin.
+        progress_us: The last lab time at which the queue had room or the receiver consumed a message.
+    """
+
+    def __init__(self, name: str, *, is_node: bool) -> None:
+        self.name = name
+        self.is_node = is_node
+        self.is_up = not is_node
+        self.queued = 0
+        self.queued_bytes = 0
+        self.buffer = bytearray()
+        self.progress_us: Micros = 0
+        self.last_input = 0
+        self.last_input_us: Micros = 0
+
+    def has_room(self, factor: float = 1) -> bool:
+        return self.queued < QUEUE_MESSAGES_MAX * factor and self.queued_bytes < QUEUE_BYTES_MAX * factor
+
+    def consume(self, size_bytes: int, now_us: Micros) -> None:
+        """Remove bytes from the start of `buffer`."""
+        self.queued -= self.buffer.count(b"\n", 0, size_bytes)
+        self.queued_bytes -= size_bytes
+        self.progress_us = now_us
+        del self.buffer[:size_bytes]
+
+
+class Counters:
+    """The totals of one link or message type."""
+
+    def __init__(self) -> None:
+        self.sent = 0
+        self.sent_bytes = 0
+        self.dropped = 0
+
+
+class Link(Counters):
+    """One direction between two endpoints. The first message in `held` blocks the others."""
+
+    def __init__(self, source: Inbox, target: Inbox) -> None:
+        super().__init__()
+        self.source = source
+        self.target = target
+        self.has_latency = CLIENTS not in (source.name, target.name)
+        self.fault: LinkFault | None = None
+        self.last_drop_fault = 0
+        self.delivered = 0
+        self.in_flight = 0
+        self.busy_until_us: Micros = 0
+        self.held: deque[Message] = deque()
+
+
+def sample_latency(distribution: str, mean_us: Micros, rng: Rng) -> Micros:
+    if distribution == "uniform":
+        return round(2 * mean_us * rng.random())
+    if distribution == "exponential":
+        return round(-mean_us * math.log(1 - rng.random()))
+    return mean_us
+
+
+class Network:
+    """Carries messages to the nodes' inboxes, and to `deliver_locally` if they are for a service or a client.
+
+    Attributes:
+        is_frozen: Whether deliveries are suspended. Messages that are sent meanwhile stay in flight.
+        should_hold: If set, called before each delivery. The message is held if it returns True.
+        throttled: The nodes whose output must not be read, each with the full inbox that it sent to.
+        writable: The nodes that have new lines in their inbox's buffer. The caller removes them.
+    """
+
+    def __init__(
+        self,
+        nodes: Iterable[NodeId],
+        services: Iterable[str],
+        clock: Clock,
+        rng: Rng,
+        deliver_locally: Callable[[Message], None],
+        latency_us: Micros = 0,
+        latency_distribution: str = "constant",
+    ) -> None:
+        self._clock = clock
+        self._rng = rng
+        self._deliver_locally = deliver_locally
+        self._latency_us = latency_us
+        self._latency_distribution = latency_distribution
+        self._faults: dict[tuple[str, str], LinkFault] = {}
+        self._in_flight: list[tuple[Micros, int, Message]] = []
+        self._last_id = 0
+        self.inboxes = {node: Inbox(node, is_node=True) for node in nodes}
+        self.inboxes |= {name: Inbox(name, is_node=False) for name in (*services, CLIENTS)}
+        self.links: dict[tuple[str, str], Link] = {}
+        self.types: dict[str, Counters] = {}
+        self.drops_by_fault = Counter[int]()
+        self.held: dict[int, Message] = {}
+        self.log = MessageLog(clock)
+        self.is_frozen = False
+        self.should_hold: Callable[[Message], bool] | None = None
+        self.throttled: dict[NodeId, Inbox] = {}
+        self.writable: set[NodeId] = set()
+        self.overflowed: set[str] = set()  # the receivers that lost a message to a full queue; the caller removes them
+        self.has_duplicated = False
+
+    def next_id(self) -> int:
+        self._last_id += 1
+        return self._last_id
+
+    def set_plan(self, plan: FaultPlan) -> None:
+        self._faults = {(fault.source, fault.target): fault for fault in plan.links}
+        for ends, link in self.links.items():
+            link.fault = self._faults.get(ends)
+            if link.fault is None or not link.fault.bytes_per_s:
+                link.busy_until_us = 0
+
+    def set_up(self, node: NodeId, is_up: bool) -> None:
+        """Connect or disconnect a node's process. Its unwritten input is discarded either way."""
+        inbox = self.inboxes[node]
+        inbox.consume(len(inbox.buffer), self._clock.lab_us)
+        inbox.is_up = is_up
+        self.throttled.pop(node, None)
+
+    def _link_of(self, message: Message) -> Link:
+        link = self.links.get((message.sender, message.dest))
+        if link is not None:
+            return link
+        source = message.sender if message.sender in self.inboxes else CLIENTS
+        target = message.dest if message.dest in self.inboxes else CLIENTS
+        link = self.links.get((source, target))
+        if link is None:
+            link = self.links[source, target] = Link(self.inboxes[source], self.inboxes[target])
+            link.fault = self._faults.get((source, target))
+        return link
+
+    def _counters_of(self, kind: str) -> Counters:
+        name = kind if kind in self.types or len(self.types) < TYPES_MAX - 1 else OTHER_TYPES
+        return self.types.setdefault(name, Counters())
+
+    # ---- sending ----------------------------------------------------------------------------------------------------
+
+    def send(self, message: Message) -> None:
+        """Accept a message whose destination exists, and deliver it now, later or never."""
+        link = self._link_of(message)
+        size_bytes = len(message.line) + 1
+        link.sent += 1
+        link.sent_bytes += size_bytes
+        counters = self.types.get(message.type) or self._counters_of(message.type)
+        counters.sent += 1
+        counters.sent_bytes += size_bytes
+        if self.log.budget > 0 or message.is_manual:
+            self.log.add(message, *self._infer_cause(message, link.source))
+        else:
+            self.log.skipped += 1
+        inbox = link.target
+        inbox.queued += 1
+        inbox.queued_bytes += size_bytes
+        if inbox.queued <= QUEUE_MESSAGES_MAX and inbox.queued_bytes <= QUEUE_BYTES_MAX:
+            inbox.progress_us = self._clock.lab_us
+        elif not self._throttle(link):
+            self.overflowed.add(inbox.name)
+            self._drop(message, link, "overflow")
+            return
+        if link.fault is not None:
+            self._send_with_fault(message, link, link.fault)
+        elif self._latency_us and link.has_latency:
+            self._schedule(message, link, self._sample_latency())
+        elif self.is_frozen:
+            self._schedule(message, link, 0)
+        else:
+            message.due_us = self._clock.lab_us
+            self._arrive(message, link)
+
+    def send_immediately(self, message: Message) -> None:
+        """Deliver a client's message at once, whatever holds, freezes and full queues there are."""
+        link = self._link_of(message)
+        for counters in (link, self._counters_of(message.type)):
+            counters.sent += 1
+            counters.sent_bytes += len(message.line) + 1
+        link.target.queued += 1
+        link.target.queued_bytes += len(message.line) + 1
+        self.log.add(message, 0, "client")
+        self._deliver(message, link)
+
+    def _infer_cause(self, message: Message, source: Inbox) -> tuple[int, str]:
+        if message.is_manual:
+            return 0, "manual"
+        if source.name == CLIENTS:
+            return 0, "client"
+        if source.last_input and self._clock.lab_us - source.last_input_us <= INPUT_GAP_US:
+            return source.last_input, "input"
+        return 0, "timer"
+
+    def _sample_latency(self) -> Micros:
+        return sample_latency(self._latency_distribution, self._latency_us, self._rng)
+
+    def _send_with_fault(self, message: Message, link: Link, fault: LinkFault) -> None:
+        decision = decide(fault, len(message.line), self._rng)
+        message.fault = decision.fault_id
+        if not decision.delays_us:
+            self._drop(message, link, "partition" if fault.cut else "loss")
+            return
+        base_us = self._sample_latency()
+        if fault.bytes_per_s:
+            start_us = max(link.busy_until_us, self._clock.lab_us)
+            link.busy_until_us = start_us + (len(message.line) + 1) * SECOND // fault.bytes_per_s
+            base_us += link.busy_until_us - self._clock.lab_us
+        self._schedule(message, link, base_us + decision.delays_us[0])
+        for delay_us in decision.delays_us[1:]:
+            self._schedule(self.duplicate(message), link, base_us + delay_us)
+
+    def duplicate(self, message: Message, *, is_manual: bool = False) -> Message:
+        """Create a copy that counts as queued. The caller must schedule or deliver it."""
+        self.has_duplicated = True
+        copy = Message(
+            self.next_id(), message.line, message.sender, message.src, message.dest, message.type, message.header
+        )
+        copy.fault = message.fault
+        copy.is_manual = is_manual
+        inbox = self._link_of(copy).target
+        inbox.queued += 1
+        inbox.queued_bytes += len(copy.line) + 1
+        if is_manual or message.is_logged:
+            self.log.add(copy, message.id, "manual" if is_manual else "duplicate")
+        return copy
+
+    def _schedule(self, message: Message, link: Link, delay_us: Micros) -> None:
+        message.due_us = self._clock.lab_us + delay_us
+        self._put_in_flight(message, link)
+
+    def _put_in_flight(self, message: Message, link: Link) -> None:
+        link.in_flight += 1
+        heapq.heappush(self._in_flight, (message.due_us, message.id, message))
+
+    # ---- backpressure -----------------------------------------------------------------------------------------------
+
+    def _throttle(self, link: Link) -> bool:
+        """Handle a message for a full inbox. Return whether it can still be queued."""
+        if self._is_stalled(link.target) or not link.target.has_room(_OVERFLOW_FACTOR):
+            return False
+        if link.source.is_node:
+            self.throttled[link.source.name] = link.target
+        return True
+
+    def _is_stalled(self, inbox: Inbox) -> bool:
+        return self._clock.lab_us - inbox.progress_us > STALL_US
+
+    def release_throttled(self) -> None:
+        """Stop throttling the nodes whose receiver has room again or has stalled."""
+        for node, inbox in list(self.throttled.items()):
+            if inbox.has_room(0.9) or self._is_stalled(inbox):
+                del self.throttled[node]
+
+    # ---- delivery ---------------------------------------------------------------------------------------------------
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        return self._in_flight[0][0] if self._in_flight and not self.is_frozen else None
+
+    def advance(self) -> None:
+        """Deliver the messages that are due."""
+        while self._in_flight and self._in_flight[0][0] <= self._clock.lab_us and not self.is_frozen:
+            message = heapq.heappop(self._in_flight)[2]
+            link = self._link_of(message)
+            link.in_flight -= 1
+            self._arrive(message, link)
+
+    def _arrive(self, message: Message, link: Link) -> None:
+        if link.held or (self.should_hold is not None and self.should_hold(message)):
+            self._hold(message, link)
+        else:
+            self._deliver(message, link)
+
+    def _deliver(self, message: Message, link: Link) -> str:
+        """Hand a message to its receiver. Return the reason if it is dropped instead, or ""."""
+        inbox = link.target
+        if link.fault is not None and link.fault.cut:
+            message.fault = link.fault.lease
+            return self._drop(message, link, "partition")
+        if not inbox.is_up:
+            return self._drop(message, link, "down")
+        link.delivered += 1
+        inbox.last_input = message.id
+        inbox.last_input_us = self._clock.lab_us
+        if message.is_logged:
+            self.log.update(message, DELIVERED)
+        if inbox.is_node:
+            inbox.buffer += message.line
+            inbox.buffer.append(10)
+            self.writable.add(inbox.name)
+        else:
+            inbox.queued -= 1
+            inbox.queued_bytes -= len(message.line) + 1
+            inbox.progress_us = self._clock.lab_us
+            self._deliver_locally(message)
+        return ""
+
+    def _drop(self, message: Message, link: Link, reason: str) -> str:
+        link.target.queued -= 1
+        link.target.queued_bytes -= len(message.line) + 1
+        link.dropped += 1
+        self._counters_of(message.type).dropped += 1
+        if reason in ("partition", "loss"):
+            link.last_drop_fault = message.fault
+            self.drops_by_fault[message.fault] += 1
+        if message.is_logged:
+            self.log.update(message, DROPPED, reason)
+        return reason
+
+    # ---- manual control ---------------------------------------------------------------------------------------------
+
+    def _hold(self, message: Message, link: Link) -> None:
+        if not message.is_logged and (not link.held or len(self.held) < HELD_MAX):
+            self.log.add(message)
+        link.held.append(message)
+        self.held[message.id] = message
+        if message.is_logged:
+            self.log.update(message, HELD)
+
+    def find(self, number: int) -> Message | None:
+        """Return the held or in-flight message with this ID."""
+        return self.held.get(number) or next((entry[2] for entry in self._in_flight if entry[1] == number), None)
+
+    def next_in_flight(self, is_eligible: Callable[[Message], bool]) -> Message | None:
+        """Return the eligible message that is due first, unless a held one blocks it."""
+        in_order = (entry[2] for entry in sorted(self._in_flight))
+        return next((each for each in in_order if is_eligible(each) and not self._link_of(each).held), None)
+
+    def withdraw(self, message: Message) -> None:
+        """Take a held or in-flight message out of the network, for `deliver_now`, `drop_now` or `reschedule`."""
+        link = self._link_of(message)
+        if self.held.pop(message.id, None) is None:
+            self._in_flight.remove((message.due_us, message.id, message))
+            heapq.heapify(self._in_flight)
+            link.in_flight -= 1
+        elif link.held[0] is message:
+            link.held.popleft()
+            self._unblock(link)
+        else:
+            link.held.remove(message)
+
+    def withdraw_held(self) -> list[Message]:
+        """Withdraw all held messages, and return them oldest first."""
+        messages = sorted(self.held.values(), key=lambda message: message.id)
+        self.held.clear()
+        for link in self.links.values():
+            link.held.clear()
+        return messages
+
+    def _unblock(self, link: Link) -> None:
+        """Put the messages that were waiting behind a held one back in flight, ahead of later ones."""
+        while link.held:
+            message = link.held.popleft()
+            del self.held[message.id]
+            self._put_in_flight(message, link)
+            if message.is_logged:
+                self.log.update(message, IN_FLIGHT)
+
+    def deliver_now(self, message: Message) -> str:
+        """Deliver a withdrawn message. Return the reason if it is dropped instead, or ""."""
+        return self._deliver(message, self._link_of(message))
+
+    def drop_now(self, message: Message) -> None:
+        self._drop(message, self._link_of(message), "manual")
+
+    def reschedule(self, message: Message, delay_us: Micros) -> None:
+        self._schedule(message, self._link_of(message), delay_us)
+        if message.is_logged:
+            self.log.update(message, IN_FLIGHT)
+
+    def rewrite(self, message: Message, edited: Message) -> None:
+        """Replace the content of a held or in-flight message."""
+        self._link_of(message).target.queued_bytes += len(edited.line) - len(message.line)
+        message.line = edited.line
+        message.type = edited.type
+        message.header = edited.header
+        message.is_edited = True
+        if message.is_logged:
+            self.log.update(message, HELD if message.id in self.held else IN_FLIGHT)

@@ -1,0 +1,95 @@
+"""The engine's clock, and the buffer for everything that it reports to the supervisor."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND, Micros
+from cluster.maelstrom.control import FromRouter, Operations, Problem, Severity, Telemetry
+from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.events import Event
+
+_PROBLEM_INTERVAL_US: Micros = SECOND
+_HISTORY_BATCH_BYTES_MAX = 512 * 1024
+_LINE_OVERHEAD_BYTES = 400
+
+
+class Clock:
+    """The current time, which the caller of the engine sets.
+
+    Timeouts and delays use `lab_us`, which stops during a freeze. Timestamps use `machine_us`.
+    """
+
+    __slots__ = ("lab_us", "machine_us")
+
+    def __init__(self) -> None:
+        self.lab_us: Micros = 0
+        self.machine_us: Micros = 0
+
+
+class Outbox:
+    """Collects reports in order. `is_urgent` is set while it holds a report that must not wait."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._reports: list[FromRouter] = []
+        self._history = Operations([], [])
+        self._history_bytes = 0
+        self._reported_us: dict[tuple[str, str], Micros] = {}
+        self._suppressed: dict[tuple[str, str], Problem] = {}
+        self.is_urgent = False
+
+    def send(self, report: FromRouter) -> None:
+        self._end_history_batch()
+        self._reports.append(report)
+        self.is_urgent = True
+
+    def emit(self, event: Event) -> None:
+        self.send(Telemetry(event))
+
+    def emit_later(self, event: Event) -> None:
+        """Queue a frequent event, which can wait for the next `take`."""
+        self._reports.append(Telemetry(event))
+
+    def record(self, line: HistoryLine, latency_us: Micros | None = None) -> None:
+        size_bytes = _LINE_OVERHEAD_BYTES + sum(len(part or "") for part in line.value)
+        if self._history_bytes + size_bytes > _HISTORY_BATCH_BYTES_MAX:
+            self._end_history_batch()
+        self._history_bytes += size_bytes
+        self._history.lines.append(line)
+        if latency_us is not None:
+            self._history.latencies_us.append(latency_us)
+
+    def report_problem(self, node: str, code: str, text: str, severity: Severity = Severity.VIOLATION) -> None:
+        """Report a problem, or count it if the node had one with the same `code` in the last second."""
+        key = (node, code)
+        waiting = self._suppressed.get(key)
+        self._suppressed[key] = Problem(node, severity, text, 0 if waiting is None else waiting.suppressed + 1)
+        self._release_problem(key)
+
+    def release_problems(self, *, everything: bool = False) -> None:
+        """Report the suppressed problems whose interval has passed, or all of them."""
+        if everything:
+            self._reported_us.clear()
+        for key in list(self._suppressed):
+            self._release_problem(key)
+
+    def _release_problem(self, key: tuple[str, str]) -> None:
+        reported_us = self._reported_us.get(key)
+        if reported_us is None or self._clock.machine_us - reported_us >= _PROBLEM_INTERVAL_US:
+            self._reported_us[key] = self._clock.machine_us
+            problem = self._suppressed.pop(key)
+            self.send(replace(problem, text=problem.text[:1_000]))
+
+    def take(self) -> list[FromRouter]:
+        self._end_history_batch()
+        reports = self._reports
+        self._reports = []
+        self.is_urgent = False
+        return reports
+
+    def _end_history_batch(self) -> None:
+        if self._history.lines:
+            self._reports.append(self._history)
+            self._history = Operations([], [])
+            self._history_bytes = 0

@@ -1,0 +1,159 @@
+"""Maelstrom's built-in services: three key-value stores with different guarantees, and a timestamp oracle."""
+
+from __future__ import annotations
+
+from typing import Any, Final, Protocol
+
+from cluster.core.types import Rng
+from cluster.maelstrom.errors import ErrorCode, error_body
+from cluster.maelstrom.message import Body, canonical_json, quote_value
+
+SEQ_KV_STATES: Final = 32
+
+_ABSENT: Final = object()
+_REQUIRED_FIELDS = {"read": ("key",), "write": ("key", "value"), "cas": ("key", "from", "to")}
+
+
+class Service(Protocol):
+    def handle(self, caller: str, request: Body) -> Body:
+        """Apply a request and return the response body, without `in_reply_to`."""
+        ...
+
+
+def create_services(rng: Rng) -> dict[str, Service]:
+    return {"lin-kv": LinKv(), "seq-kv": SeqKv(rng), "lww-kv": LwwKv(rng), "lin-tso": TimestampOracle()}
+
+
+def _check_request(request: Body) -> Body | None:
+    """Return the error response for a request that no key-value store accepts, or None."""
+    fields = _REQUIRED_FIELDS.get(request["type"])
+    if fields is None:
+        return error_body(ErrorCode.NOT_SUPPORTED, f"expected read, write or cas, got {quote_value(request['type'])}")
+    missing = [field for field in fields if field not in request]
+    return error_body(ErrorCode.MALFORMED_REQUEST, f'{request["type"]} needs "{missing[0]}"') if missing else None
+
+
+def _is_equal(first: Any, second: Any) -> bool:
+    if first is _ABSENT or second is _ABSENT:
+        return first is second
+    return canonical_json(first) == canonical_json(second)
+
+
+def _apply(request: Body, current: Any) -> tuple[Body, Any]:
+    """Return the response to a request for a key with the value `current`, and the key's new value."""
+    kind = request["type"]
+    if kind == "write":
+        return {"type": "write_ok"}, request["value"]
+    if current is _ABSENT:
+        if kind == "cas" and request.get("create_if_not_exists"):
+            return {"type": "cas_ok"}, request["to"]
+        return error_body(ErrorCode.KEY_DOES_NOT_EXIST, "key does not exist"), current
+    if kind == "read":
+        return {"type": "read_ok", "value": current}, current
+    if _is_equal(current, request["from"]):
+        return {"type": "cas_ok"}, request["to"]
+    text = f"current value {quote_value(current)} is not {quote_value(request['from'])}"
+    return error_body(ErrorCode.PRECONDITION_FAILED, text), current
+
+
+class LinKv:
+    """A linearizable store: each request takes effect on delivery."""
+
+    def __init__(self) -> None:
+        self._values: dict[str, Any] = {}
+
+    def handle(self, caller: str, request: Body) -> Body:
+        if rejection := _check_request(request):
+            return rejection
+        key = canonical_json(request["key"])
+        response, value = _apply(request, self._values.get(key, _ABSENT))
+        if value is not _ABSENT:
+            self._values[key] = value
+        return response
+
+
+class SeqKv:
+    """A sequentially consistent store.
+
+    A request that changes nothing uses a random state between the caller's last observed one and the newest. A
+    mutation applies to the newest state, and advances the caller to it.
+    """
+
+    def __init__(self, rng: Rng) -> None:
+        self._rng = rng
+        self._newest = 0
+        self._versions: dict[str, list[tuple[int, Any]]] = {}  # key -> (state number, value), oldest first
+        self._observed: dict[str, int] = {}  # caller -> state number
+
+    def handle(self, caller: str, request: Body) -> Body:
+        if rejection := _check_request(request):
+            return rejection
+        key = canonical_json(request["key"])
+        oldest = max(self._observed.get(caller, 0), self._newest - SEQ_KV_STATES + 1)
+        state = oldest + self._rng.randrange(self._newest - oldest + 1)
+        stale = self._value_in(state, key)
+        response, value = _apply(request, stale)
+        if _is_equal(value, stale):
+            self._observed[caller] = state
+            return response
+        current = self._value_in(self._newest, key)
+        response, value = _apply(request, current)
+        if not _is_equal(value, current):
+            self._newest += 1
+            versions = self._versions.setdefault(key, [])
+            versions.append((self._newest, value))
+            del versions[:-SEQ_KV_STATES]
+        self._observed[caller] = self._newest
+        return response
+
+    def _value_in(self, state: int, key: str) -> Any:
+        return next((value for since, value in reversed(self._versions.get(key, ())) if since <= state), _ABSENT)
+
+
+class _Replica:
+    def __init__(self) -> None:
+        self.clock = 0
+        self.entries: dict[str, tuple[int, Any]] = {}  # key -> (Lamport timestamp, value)
+        self.unmerged: set[str] = set()
+
+    def merge_into(self, other: _Replica) -> None:
+        other.clock = max(other.clock, self.clock)
+        for key in self.unmerged:
+            if key not in other.entries or self.entries[key][0] > other.entries[key][0]:
+                other.entries[key] = self.entries[key]
+        self.unmerged.clear()
+
+
+class LwwKv:
+    """A last-write-wins store with two replicas. It loses acknowledged writes by design."""
+
+    def __init__(self, rng: Rng) -> None:
+        self._rng = rng
+        self._replicas = (_Replica(), _Replica())
+
+    def handle(self, caller: str, request: Body) -> Body:
+        if rejection := _check_request(request):
+            return rejection
+        source = self._rng.randrange(2)
+        self._replicas[source].merge_into(self._replicas[1 - source])
+        replica = self._replicas[self._rng.randrange(2)]
+        key = canonical_json(request["key"])
+        response, value = _apply(request, replica.entries.get(key, (0, _ABSENT))[1])
+        if response["type"] in ("write_ok", "cas_ok"):
+            replica.clock += 1
+            replica.entries[key] = (replica.clock, value)
+            replica.unmerged.add(key)
+        return response
+
+
+class TimestampOracle:
+    """Returns 0, 1, 2… in request order."""
+
+    def __init__(self) -> None:
+        self._next = 0
+
+    def handle(self, caller: str, request: Body) -> Body:
+        if request["type"] != "ts":
+            return error_body(ErrorCode.NOT_SUPPORTED, f"expected ts, got {quote_value(request['type'])}")
+        self._next += 1
+        return {"type": "ts_ok", "ts": self._next - 1}

@@ -1,0 +1,113 @@
+"""The interface of a workload, and what several workloads share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, ClassVar
+
+import msgspec
+
+from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.maelstrom.message import Body, InvalidMessage, quote_value
+from cluster.telemetry.control import OwnSpec
+
+
+class Operation(msgspec.Struct, gc=False):
+    """A client operation.
+
+    Attributes:
+        f: The operation's name in the history.
+        value: The invocation's value in the history (see `cluster.check.workloads.history`).
+        request: The request body without `msg_id`, or None for an operation that only the client performs.
+        is_read: Whether the operation changes nothing, so that an unknown outcome is a failure.
+        key: The register's name in the history. Empty for all workloads but lin-kv.
+    """
+
+    f: str
+    value: Any
+    request: Body | None
+    is_read: bool = False
+    key: str = ""
+
+
+class Client:
+    """A workload client. After a timeout it continues as a new `process`, which is also its name: `c7`."""
+
+    def __init__(self, node: NodeId, process: int) -> None:
+        self.node = node
+        self.process = process
+
+
+class Workload:
+    """Generates operations and interprets their responses.
+
+    At the end of a run, every node performs `final_operations`. These rounds repeat until they succeed and
+    `has_converged`, or time out.
+    """
+
+    reads_every_node: ClassVar[bool] = False  # otherwise a final round succeeds if any node completes it
+
+    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+        self._options = options
+        self._nodes = nodes
+        self._rng = rng
+
+    @property
+    def timeout_us(self) -> Micros:
+        return 5 * SECOND
+
+    def setup_request(self) -> Body | None:
+        """Return the request that each node must acknowledge after `init`, if any."""
+        return None
+
+    def next_operation(self, client: Client) -> Operation:
+        raise NotImplementedError
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        """Return the history value of a successful operation. Raise `InvalidMessage` if the response is malformed."""
+        raise NotImplementedError
+
+    def final_operations(self, client: Client) -> Iterator[Operation]:
+        """Yield one round of final reads. The round ends early if one of them fails."""
+        return iter(())
+
+    def has_converged(self, nodes: Sequence[NodeId]) -> bool:
+        """Return whether the last final reads of these nodes show that no update is still propagating."""
+        return True
+
+
+def require_field(response: Body, field: str, shape: Any = Any, expected: str = "") -> Any:
+    """Return a response field. Raise `InvalidMessage` unless it has the type `shape`, which `expected` describes."""
+    if field not in response:
+        raise InvalidMessage(f'{response["type"]} has no "{field}": {quote_value(response)}')
+    try:
+        msgspec.convert(response[field], shape)
+    except msgspec.ValidationError:
+        text = f'"{field}" in {response["type"]} must be {expected}, got {quote_value(response[field])}'
+        raise InvalidMessage(text) from None
+    return response[field]
+
+
+class KeyPool:
+    """A fixed number of active integer keys. A key is replaced by a new one after `uses_max` uses."""
+
+    def __init__(self, count: int, uses_max: int, rng: Rng) -> None:
+        self._uses_max = uses_max
+        self._rng = rng
+        self._uses = [0] * count
+        self.active = list(range(count))
+        self.created = count
+
+    def pick(self) -> int:
+        """Return a random active key, without counting a use."""
+        return self.active[self._rng.randrange(len(self.active))]
+
+    def use(self) -> tuple[int, int]:
+        """Return a random active key and the number of this use, counted from 1."""
+        slot = self._rng.randrange(len(self.active))
+        if self._uses[slot] >= self._uses_max:
+            self.active[slot] = self.created
+            self.created += 1
+            self._uses[slot] = 0
+        self._uses[slot] += 1
+        return self.active[slot], self._uses[slot]

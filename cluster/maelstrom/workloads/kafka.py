@@ -1,0 +1,115 @@
+"""The kafka workload: append to keyed logs, poll them, and commit the polled offsets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from cluster.core.types import NodeId, Rng
+from cluster.maelstrom.message import Body
+from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
+from cluster.telemetry.control import OwnSpec
+
+_KEYS = 4
+_WRITES_PER_KEY = 128
+_REASSIGN_PROBABILITY = 0.02
+
+
+@dataclass(slots=True)
+class _Consumer:
+    """One process's assignment: the next offset to poll, and the last polled offset that is not yet committed."""
+
+    process: int
+    positions: dict[str, int]
+    uncommitted: dict[str, int] = field(default_factory=dict)
+    has_advanced: bool = True
+
+
+class Kafka(Workload):
+    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+        super().__init__(options, nodes, rng)
+        self._keys = KeyPool(options.key_count or _KEYS, options.max_writes_per_key or _WRITES_PER_KEY, rng)
+        self._consumers: dict[Client, _Consumer] = {}
+        self._committed: dict[str, int] = {}
+        self._highest_sent: dict[str, int] = {}  # the highest acknowledged offset of each key
+        self._last_message = 0
+
+    def next_operation(self, client: Client) -> Operation:
+        choice = self._rng.random()
+        if choice < 0.5:
+            key = str(self._keys.use()[0])
+            self._last_message += 1
+            message = self._last_message
+            return Operation("send", [["send", key, message]], {"type": "send", "key": key, "msg": message})
+        keys = [str(key) for key in self._keys.active]
+        consumer = self._consumers.get(client)
+        if (
+            consumer is None
+            or consumer.process != client.process
+            or list(consumer.positions) != keys
+            or self._rng.random() < _REASSIGN_PROBABILITY
+        ):
+            return self._assign(client, {key: self._committed.get(key, 0) for key in keys})
+        if choice < 0.55:
+            return _list_committed(keys)
+        if choice < 0.7 and consumer.uncommitted:
+            offsets = consumer.uncommitted
+            consumer.uncommitted = {}
+            return Operation("commit_offsets", offsets, {"type": "commit_offsets", "offsets": offsets})
+        return _poll(consumer.positions)
+
+    def _assign(self, client: Client, positions: dict[str, int]) -> Operation:
+        self._consumers[client] = _Consumer(client.process, positions)
+        return Operation("assign", list(positions), None)
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        if operation.f == "send":
+            _, key, message = operation.value[0]
+            offset = require_field(response, "offset", int, "an integer")
+            self._highest_sent[key] = max(offset, self._highest_sent.get(key, offset))
+            return [["send", key, [offset, message]]]
+        if operation.f == "poll":
+            return [["poll", self._complete_poll(self._consumers[client], response)]]
+        if operation.f == "list_committed_offsets":
+            offsets = require_field(response, "offsets", dict[str, int | None] | None, "an object of integers") or {}
+            offsets = {key: offset for key, offset in offsets.items() if offset is not None}
+            self._committed |= offsets
+            return offsets
+        return operation.value
+
+    def _complete_poll(self, consumer: _Consumer, response: Body) -> dict[str, list[Any]]:
+        shape = dict[str, list[tuple[int, Any]] | None] | None
+        logs = require_field(response, "msgs", shape, "an object of [[offset, msg], …] arrays") or {}
+        polled = {key: entries for key, entries in logs.items() if entries}
+        consumer.has_advanced = False
+        for key in polled.keys() & consumer.positions.keys():
+            last = max(offset for offset, _ in polled[key])
+            consumer.has_advanced |= last >= consumer.positions[key]
+            consumer.positions[key] = max(consumer.positions[key], last + 1)
+            consumer.uncommitted[key] = last
+        return polled
+
+    def final_operations(self, client: Client) -> Iterator[Operation]:
+        """Poll every log from its start, so that lost messages show."""
+        keys = [str(key) for key in range(self._keys.created)]
+        yield self._assign(client, dict.fromkeys(keys, 0))
+        consumer = self._consumers[client]
+        while consumer.has_advanced:
+            yield _poll(consumer.positions)
+        yield _list_committed(keys)
+
+    def has_converged(self, nodes: Sequence[NodeId]) -> bool:
+        consumers = list(self._consumers.values())
+        return all(
+            any(consumer.positions.get(key, 0) > offset for consumer in consumers)
+            for key, offset in self._highest_sent.items()
+        )
+
+
+def _poll(positions: dict[str, int]) -> Operation:
+    return Operation("poll", [["poll"]], {"type": "poll", "offsets": dict(positions)}, is_read=True)
+
+
+def _list_committed(keys: list[str]) -> Operation:
+    return Operation("list_committed_offsets", keys, {"type": "list_committed_offsets", "keys": keys}, is_read=True)

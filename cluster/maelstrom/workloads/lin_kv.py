@@ -1,0 +1,58 @@
+"""The lin-kv workload: reads, writes and compare-and-set on a few hot registers.
+
+Every written value is unique, so a stale read cannot pass for a fresh one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.maelstrom.message import Body
+from cluster.maelstrom.workloads.base import Client, KeyPool, Operation, Workload, require_field
+from cluster.telemetry.control import OwnSpec
+
+_HOT_KEYS = 2
+_OPERATIONS_PER_KEY = 200
+
+
+class LinKv(Workload):
+    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+        super().__init__(options, nodes, rng)
+        self._keys = KeyPool(options.key_count or _HOT_KEYS, _OPERATIONS_PER_KEY, rng)
+        self._last_value = 0
+        self._last_seen: dict[str, int] = {}  # by key, so that a compare-and-set often succeeds
+
+    @property
+    def timeout_us(self) -> Micros:
+        return max(SECOND, 10 * self._options.latency_us)
+
+    def next_operation(self, client: Client) -> Operation:
+        key, _ = self._keys.use()
+        choice = self._rng.random()
+        if choice < 0.5:
+            return build_read(key)
+        self._last_value += 1
+        expected = self._last_seen.get(str(key))
+        if choice < 0.8 or expected is None:
+            return build_write(key, self._last_value)
+        request = {"type": "cas", "key": key, "from": expected, "to": self._last_value}
+        return Operation("cas", (expected, self._last_value), request, key=str(key))
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        values = (require_field(response, "value"),) if operation.is_read else operation.value
+        if type(values[-1]) is int:
+            self._last_seen[operation.key] = values[-1]
+        return values
+
+    def final_operations(self, client: Client) -> Iterator[Operation]:
+        return map(build_read, self._keys.active)
+
+
+def build_read(key: int | str) -> Operation:
+    return Operation("read", (), {"type": "read", "key": key}, is_read=True, key=str(key))
+
+
+def build_write(key: int | str, value: int | str) -> Operation:
+    return Operation("write", (value,), {"type": "write", "key": key, "value": value}, key=str(key))

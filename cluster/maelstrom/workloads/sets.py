@@ -1,0 +1,61 @@
+"""The g-set and broadcast workloads: add unique integers, and read all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, ClassVar
+
+from cluster.core.types import NodeId, Rng
+from cluster.maelstrom.message import Body, canonical_json
+from cluster.maelstrom.topology import build_topology
+from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
+from cluster.telemetry.control import OwnSpec
+
+
+class GrowOnlySet(Workload):
+    reads_every_node = True
+    add_type: ClassVar[str] = "add"
+    element_field: ClassVar[str] = "element"
+    read_field: ClassVar[str] = "value"
+
+    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
+        super().__init__(options, nodes, rng)
+        self._added = 0
+        self._acknowledged: list[int] = []
+        self._last_reads: dict[NodeId, list[Any]] = {}
+
+    def next_operation(self, client: Client) -> Operation:
+        if self._rng.random() < 0.5:
+            return _read()
+        element = self._added
+        self._added += 1
+        return Operation(self.add_type, element, {"type": self.add_type, self.element_field: element})
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        if not operation.is_read:
+            self._acknowledged.append(operation.value)
+            return operation.value
+        # Go encodes an empty slice as null.
+        elements = require_field(response, self.read_field, list | None, "an array") or []
+        self._last_reads[client.node] = elements
+        return elements
+
+    def final_operations(self, client: Client) -> Iterator[Operation]:
+        yield _read()
+
+    def has_converged(self, nodes: Sequence[NodeId]) -> bool:
+        contents = {frozenset(map(canonical_json, self._last_reads[node])) for node in nodes}
+        return len(contents) == 1 and contents.pop().issuperset(map(str, self._acknowledged))
+
+
+class Broadcast(GrowOnlySet):
+    add_type = "broadcast"
+    element_field = "message"
+    read_field = "messages"
+
+    def setup_request(self) -> Body:
+        return {"type": "topology", "topology": build_topology(self._options.topology, self._nodes)}
+
+
+def _read() -> Operation:
+    return Operation("read", None, {"type": "read"}, is_read=True)

@@ -1,0 +1,25 @@
+"""The echo and unique-ids workloads, which need no final reads."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cluster.maelstrom.message import Body
+from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
+
+
+class Echo(Workload):
+    def next_operation(self, client: Client) -> Operation:
+        payload = f"Please echo {self._rng.randrange(1_000_000)}"
+        return Operation("echo", payload, {"type": "echo", "echo": payload})
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        return {"echo": require_field(response, "echo")}
+
+
+class UniqueIds(Workload):
+    def next_operation(self, client: Client) -> Operation:
+        return Operation("generate", None, {"type": "generate"})
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        return require_field(response, "id")

@@ -1,0 +1,88 @@
+"""The router's ends of one node process's stdin, stdout and stderr. No operation blocks."""
+
+from __future__ import annotations
+
+import array
+import fcntl
+import os
+import termios
+from collections import deque
+from typing import Final
+
+from cluster.core.types import Micros
+from cluster.maelstrom.message import LineSplitter
+from cluster.router.launcher import Handover
+
+# Per pipe and loop iteration, so that a flooding node delays the others only briefly.
+READ_BYTES_MAX: Final = 16 * 1024
+WRITE_BYTES_MAX: Final = 64 * 1024
+_WRITES_KEPT_MAX = 1_024
+
+
+class NodePipes:
+    """The pipes of one process.
+
+    The router keeps the read end of stdin too, because only there can every system report the unread bytes.
+    """
+
+    def __init__(self, handover: Handover, descriptors: list[int]) -> None:
+        self.node = handover.node
+        self.epoch = handover.epoch
+        self.pid = handover.pid
+        self._stdin_read, self.stdin, self.stdout, self.stderr = descriptors
+        for descriptor in (self.stdin, self.stdout, self.stderr):
+            os.set_blocking(descriptor, False)
+        self.splitter = LineSplitter()
+        self.is_connected = True  # stdin and stdout are open
+        self._writes: deque[tuple[Micros, bytes]] = deque()  # the newest writes, which may be unread
+        self._writes_bytes = 0
+        self._trim_at = _WRITES_KEPT_MAX
+
+    def write(self, buffer: bytearray, now_us: Micros) -> bytes:
+        """Write as much of `buffer` as fits to stdin, and return the written bytes."""
+        data = bytes(buffer[:WRITE_BYTES_MAX])
+        try:
+            data = data[: os.write(self.stdin, data)]
+        except BlockingIOError:
+            return b""
+        self._writes.append((now_us, data))
+        self._writes_bytes += len(data)
+        if len(self._writes) > self._trim_at or self._writes_bytes > 4 * WRITE_BYTES_MAX:
+            self._forget_read_writes()
+            self._trim_at = len(self._writes) + _WRITES_KEPT_MAX
+        return data
+
+    def _forget_read_writes(self) -> int:
+        """Keep only the writes that are at least partly unread. Return the number of unread bytes."""
+        unread_bytes = count_unread_bytes(self._stdin_read)
+        while self._writes and self._writes_bytes - len(self._writes[0][1]) >= unread_bytes:
+            self._writes_bytes -= len(self._writes.popleft()[1])
+        return unread_bytes
+
+    def unread_input(self, now_us: Micros) -> tuple[int, Micros]:
+        """Return the number of lines in the stdin pipe, and the time since the oldest was written."""
+        unread_bytes = self._forget_read_writes()
+        if not self._writes:
+            return 0, 0
+        unread = b"".join(data for _, data in self._writes)[-unread_bytes:]
+        return unread.count(b"\n"), now_us - self._writes[0][0]
+
+    def disconnect(self) -> None:
+        """Close stdin and stdout. The process may still write to stderr."""
+        self.is_connected = False
+        for descriptor in (self._stdin_read, self.stdin, self.stdout):
+            os.close(descriptor)
+
+
+def read_available(descriptor: int) -> bytes | None:
+    """Return some data, b"" at the end of the stream, or None if nothing is available."""
+    try:
+        return os.read(descriptor, READ_BYTES_MAX)
+    except BlockingIOError:
+        return None
+
+
+def count_unread_bytes(descriptor: int) -> int:
+    count = array.array("i", [0])
+    fcntl.ioctl(descriptor, termios.FIONREAD, count)
+    return count[0]

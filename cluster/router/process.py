@@ -1,0 +1,335 @@
+"""The router's main loop: moves data between the nodes' pipes, the engine and the supervisor.
+
+Invariants:
+- It has one thread, and never blocks on a node. It does block on the supervisor, which bounds its memory.
+- It keeps running while the lab is frozen, so that messages can be inspected, edited and stepped.
+- It exits when the supervisor disconnects. On SIGTERM it closes every stdin, and saves the nodes' last stderr.
+"""
+
+from __future__ import annotations
+
+import gc
+import os
+import random
+import selectors
+import signal
+import socket
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+import msgspec
+import psutil
+from msgspec.structs import replace
+
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.maelstrom import control
+from cluster.maelstrom.engine import Engine
+from cluster.maelstrom.initialization import PipeState
+from cluster.maelstrom.outbox import Clock
+from cluster.net.framing import Codec, FrameSplitter
+from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
+from cluster.router.pipes import READ_BYTES_MAX, NodePipes, count_unread_bytes, read_available
+from cluster.router.process_groups import Usage, find_members, measure_usage
+from cluster.router.quiescence import QuiescenceWait
+from cluster.router.stderr_log import StderrLog
+from cluster.telemetry.control import SetPlan, SetRate
+from cluster.telemetry.events import Event
+from cluster.telemetry.traffic import NodeTraffic, StdinWritten
+
+_TICK_US: Micros = 50 * MS
+_COUNT_INTERVAL_US: Micros = 500 * MS
+# Listing all processes and reading their usage takes milliseconds, during which no message moves.
+_USAGE_INTERVAL_US: Micros = 2 * SECOND
+_SHUTDOWN_US: Micros = 300 * MS
+
+_CODEC: Codec[control.ToRouter] = Codec(control.ToRouter)
+
+
+def run(payload: bytes) -> None:
+    """Run the router that `payload`, a msgpack `RouterSpec`, describes."""
+    spec = msgspec.msgpack.decode(payload, type=control.RouterSpec)
+    with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as supervisor:
+        listener.bind(spec.pipes_path)
+        listener.listen(len(spec.nodes))
+        router = Router(spec, listener, supervisor)
+        signal.signal(signal.SIGTERM, lambda _signum, _frame: router.stop())
+        supervisor.connect(spec.control_path)  # the supervisor now starts the nodes
+        gc.freeze()
+        with suppress(ConnectionError):
+            router.run()
+
+
+class Router:
+    def __init__(self, spec: control.RouterSpec, listener: socket.socket, supervisor: socket.socket) -> None:
+        self._spec = spec
+        self._listener = listener
+        self._supervisor = supervisor
+        self._frames = FrameSplitter()
+        self._lab_clock = LabClock(spec.clock_path)
+        self._clock = Clock()
+        self._read_clock()
+        self._engine = Engine(spec, self._clock, lambda name: random.Random(f"{spec.seed} {name}"))
+        self._network = self._engine.network
+        self._outbox = self._engine.outbox
+        self._stderr_log = StderrLog(Path(spec.log_dir))
+        self._selector = selectors.DefaultSelector()
+        self._pipes: dict[NodeId, NodePipes] = {}  # of the connected processes
+        self._logging: dict[int, NodePipes] = {}  # the processes whose stderr is open, by its descriptor
+        self._throttled: set[NodeId] = set()  # their stdout is not in the selector
+        self._blocked: set[NodeId] = set()  # their stdin is full, and in the selector
+        self._wait: QuiescenceWait | None = None
+        self._usage: dict[int, Usage] = {}  # by process group
+        self._cpu_percent: dict[int, float] = {}
+        self._tick_due_us: Micros = 0
+        self._counted_us: Micros = 0
+        self._measured_us: Micros = 0
+        self._is_stopping = False
+
+    def stop(self) -> None:
+        self._is_stopping = True
+
+    def run(self) -> None:
+        self._watch(self._listener.fileno(), self._accept)
+        self._watch(self._supervisor.fileno(), self._read_supervisor)
+        while not self._is_stopping:
+            self._handle_ready(self._timeout_s())
+            self._engine.advance()
+            self._write_input()
+            if self._network.throttled or self._throttled:
+                self._apply_backpressure()
+            if self._wait is not None:
+                self._poll_quiescence(self._wait)
+            is_tick = self._clock.machine_us >= self._tick_due_us
+            if is_tick:
+                self._tick()
+            if is_tick or self._outbox.is_urgent:
+                self._flush_outbox()
+        self._shut_down()
+
+    def _watch(self, descriptor: int, callback: Callable[[], object], events: int = selectors.EVENT_READ) -> None:
+        self._selector.register(descriptor, events, callback)
+
+    def _read_clock(self) -> None:
+        self._clock.machine_us = machine_us = now_us()
+        self._clock.lab_us = self._lab_clock.now(machine_us)
+
+    def _timeout_s(self) -> float:
+        wait_us = self._tick_due_us - self._clock.machine_us
+        # During a freeze that the engine has not been notified of yet, this underestimates the wait, which is harmless.
+        if (due_us := self._engine.next_due_us) is not None:
+            wait_us = min(wait_us, due_us - self._clock.lab_us)
+        if self._wait is not None:
+            wait_us = min(wait_us, self._wait.due_us - self._clock.machine_us)
+        return max(0, wait_us) / SECOND
+
+    def _handle_ready(self, timeout_s: float) -> None:
+        ready = self._selector.select(timeout_s)
+        self._read_clock()
+        for key, _ in ready:
+            # An earlier callback may have closed the descriptor, and another may have reused its number.
+            if len(ready) == 1 or self._selector.get_map().get(key.fd) is key:
+                key.data()
+
+    def _flush_outbox(self) -> None:
+        if reports := self._outbox.take():
+            self._supervisor.sendall(b"".join(map(_CODEC.encode, reports)))
+
+    # ---- the supervisor ---------------------------------------------------------------------------------------------
+
+    def _read_supervisor(self) -> None:
+        data = self._supervisor.recv(256 * 1024)
+        if not data:
+            raise ConnectionResetError
+        for body in self._frames.feed(data):
+            self._handle_control(_CODEC.decode_body(body))
+            self._network.advance()  # before any later message can overtake those that the command released
+
+    def _handle_control(self, message: control.ToRouter) -> None:
+        match message:
+            case SetPlan(plan=plan):
+                self._network.set_plan(plan)
+            case SetRate(rate=rate):
+                self._engine.set_rate(rate)
+            case control.SetFrozen(is_frozen=is_frozen):
+                self._engine.set_frozen(is_frozen)
+            case control.SetPaused(nodes=nodes):
+                self._engine.paused = set(nodes)
+            case control.RunCommand():
+                self._engine.execute(message)
+            case control.DrainOutput(request=request, node=node):
+                self._drain(node)
+                self._outbox.send(control.Response(request))
+            case control.AwaitQuiescence(request=request, node=node) if node in self._pipes:
+                self._wait = QuiescenceWait(request, self._pipes[node], self._clock.machine_us)
+            case control.AwaitQuiescence(request=request):
+                self._outbox.send(control.Response(request))
+
+    def _poll_quiescence(self, wait: QuiescenceWait) -> None:
+        now = self._clock.machine_us
+        if now < wait.due_us:
+            return
+        is_quiescent = wait.poll(now)
+        if is_quiescent or now >= wait.deadline_us:
+            self._wait = None
+            self._tick()
+            self._outbox.send(control.Response(wait.request, is_quiescent))
+
+    # ---- node processes ---------------------------------------------------------------------------------------------
+
+    def _accept(self) -> None:
+        connection, _ = self._listener.accept()
+        self._watch(connection.fileno(), partial(self._receive_pipes, connection))
+
+    def _receive_pipes(self, connection: socket.socket) -> None:
+        self._selector.unregister(connection.fileno())
+        with connection:
+            data, descriptors, _, _ = socket.recv_fds(connection, HANDOVER_BYTES_MAX, HANDOVER_PIPES)
+        if not data:
+            return  # the process was killed before it could send them
+        pipes = NodePipes(msgspec.msgpack.decode(data, type=Handover), descriptors)
+        self._drain(pipes.node)
+        self._pipes[pipes.node] = self._logging[pipes.stderr] = pipes
+        self._watch(pipes.stdout, partial(self._read_stdout, pipes))
+        self._watch(pipes.stderr, partial(self._read_stderr, pipes))
+        self._engine.connect(pipes.node, pipes.epoch, pipes.pid)
+
+    def _read_stdout(self, pipes: NodePipes) -> None:
+        data = read_available(pipes.stdout)
+        if data:
+            self._engine.receive(pipes.node, pipes.splitter.feed(data))
+        elif data is not None:
+            self._disconnect(pipes)
+
+    def _read_stderr(self, pipes: NodePipes) -> None:
+        data = read_available(pipes.stderr)
+        if data is not None:
+            self._stderr_log.append(pipes.node, data, self._clock.machine_us)
+        if data == b"":
+            self._selector.unregister(pipes.stderr)
+            os.close(self._logging.pop(pipes.stderr).stderr)
+
+    def _drain(self, node: NodeId) -> None:
+        """Read what an exited process has left in its pipes, and disconnect it."""
+        for pipes in [pipes for pipes in self._logging.values() if pipes.node == node]:
+            for _ in range(-(-count_unread_bytes(pipes.stderr) // READ_BYTES_MAX)):
+                self._read_stderr(pipes)
+        if (connected := self._pipes.get(node)) is not None:
+            for _ in range(-(-count_unread_bytes(connected.stdout) // READ_BYTES_MAX)):
+                self._read_stdout(connected)
+            self._disconnect(connected)
+        self._engine.forget_process(node)
+
+    def _disconnect(self, pipes: NodePipes) -> None:
+        node = pipes.node
+        if node not in self._throttled:
+            self._selector.unregister(pipes.stdout)
+        if node in self._blocked:
+            self._selector.unregister(pipes.stdin)
+        self._throttled.discard(node)
+        self._blocked.discard(node)
+        self._pipes.pop(node).disconnect()
+        self._engine.disconnect(node)
+
+    def _write_input(self) -> None:
+        writable = self._network.writable
+        while writable:
+            node = writable.pop()
+            if node not in self._blocked and node in self._pipes:
+                self._write_stdin(self._pipes[node])
+
+    def _write_stdin(self, pipes: NodePipes) -> None:
+        node = pipes.node
+        inbox = self._network.inboxes[node]
+        if data := pipes.write(inbox.buffer, self._clock.machine_us):
+            inbox.consume(len(data), self._clock.lab_us)
+            if self._spec.records_stdin:
+                self._outbox.emit_later(StdinWritten(self._clock.machine_us, node, pipes.epoch, data))
+        if inbox.buffer and node not in self._blocked:
+            self._blocked.add(node)
+            self._watch(pipes.stdin, partial(self._write_stdin, pipes), selectors.EVENT_WRITE)
+        elif not inbox.buffer and node in self._blocked:
+            self._blocked.remove(node)
+            self._selector.unregister(pipes.stdin)
+
+    def _apply_backpressure(self) -> None:
+        self._network.release_throttled()
+        throttled = self._network.throttled.keys() & self._pipes.keys()
+        for node in throttled - self._throttled:
+            self._selector.unregister(self._pipes[node].stdout)
+        for node in self._throttled - throttled:
+            self._watch(self._pipes[node].stdout, partial(self._read_stdout, self._pipes[node]))
+        self._throttled = throttled
+
+    # ---- periodic work ----------------------------------------------------------------------------------------------
+
+    def _tick(self) -> None:
+        now = self._clock.machine_us
+        self._tick_due_us = now + _TICK_US
+        self._engine.tick(self._inspect)
+        for event in self._stderr_log.take(now):
+            self._outbox.emit(event)
+        if now - self._measured_us >= _USAGE_INTERVAL_US and self._pipes:
+            self._measure_usage()
+        if now - self._counted_us >= _COUNT_INTERVAL_US or self._engine.finished_request is not None:
+            self._counted_us = now
+            self._report_traffic()
+        self._engine.confirm_finish()
+
+    def _inspect(self, node: NodeId) -> PipeState:
+        pipes = self._pipes.get(node)
+        if pipes is None:
+            return PipeState(is_closed=True)
+        return PipeState(pipes.unread_input(self._clock.machine_us)[0], bytes(pipes.splitter.partial))
+
+    def _measure_usage(self) -> None:
+        elapsed_us = self._clock.machine_us - self._measured_us
+        self._measured_us = self._clock.machine_us
+        members = find_members({pipes.pid for pipes in self._pipes.values()})
+        usage = {group: measure_usage(processes) for group, processes in members.items()}
+        self._cpu_percent = {
+            group: max(0.0, 100 * (usage[group].cpu_us - self._usage[group].cpu_us) / elapsed_us)
+            for group in usage.keys() & self._usage.keys()
+        }
+        self._usage = usage
+
+    def _report_traffic(self) -> None:
+        counts = self._engine.count_traffic()
+        self._outbox.emit(
+            replace(
+                counts,
+                nodes=tuple(map(self._with_process_state, counts.nodes)),
+                cpu_us=round(time.process_time() * SECOND),
+                memory_bytes=psutil.Process().memory_info().rss,
+            )
+        )
+
+    def _with_process_state(self, traffic: NodeTraffic) -> NodeTraffic:
+        pipes = self._pipes.get(traffic.node)
+        if pipes is None:
+            return traffic
+        unread, age_us = pipes.unread_input(self._clock.machine_us)
+        return replace(
+            traffic,
+            unread=unread + self._network.inboxes[traffic.node].buffer.count(b"\n"),
+            unread_age_us=age_us,
+            cpu_percent=self._cpu_percent.get(pipes.pid, 0.0),
+            memory_bytes=self._usage.get(pipes.pid, Usage()).memory_bytes,
+        )
+
+    def _shut_down(self) -> None:
+        self._selector.unregister(self._listener.fileno())
+        self._selector.unregister(self._supervisor.fileno())
+        for pipes in list(self._pipes.values()):
+            self._disconnect(pipes)
+        deadline_us = now_us() + _SHUTDOWN_US
+        while self._logging and now_us() < deadline_us:
+            self._handle_ready((deadline_us - now_us()) / SECOND)
+        events: list[Event] = [*self._network.log.take(), *self._stderr_log.take(now_us())]
+        for event in events:
+            self._outbox.emit(event)
+        self._flush_outbox()

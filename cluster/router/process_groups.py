@@ -1,0 +1,75 @@
+"""Measures the CPU time, memory and activity of process groups. A node may be a wrapper and its children."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from contextlib import suppress
+from typing import NamedTuple
+
+import psutil
+
+from cluster.core.types import SECOND, Micros
+from cluster.runtime.platform import REPORTS_THREAD_STATES
+
+# A stopped process has not yet received the SIGCONT of its step.
+_BUSY_STATES = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP, psutil.STATUS_STOPPED)
+
+
+class Usage(NamedTuple):
+    cpu_us: Micros = 0
+    memory_bytes: int = 0
+
+
+class Activity(NamedTuple):
+    """Counters that do not change while a group is idle, and whether any of its processes is runnable."""
+
+    context_switches: int
+    cpu_s: float
+    is_running: bool
+
+
+def find_members(groups: Collection[int]) -> dict[int, list[psutil.Process]]:
+    """Return the processes of each group, by group ID."""
+    members: dict[int, list[psutil.Process]] = {group: [] for group in groups}
+    for pid in psutil.pids():
+        with suppress(OSError, psutil.Error):
+            if (group := os.getpgid(pid)) in members:
+                members[group].append(psutil.Process(pid))
+    return members
+
+
+def measure_usage(processes: list[psutil.Process]) -> Usage:
+    cpu_s = 0.0
+    memory_bytes = 0
+    for process in processes:
+        with suppress(psutil.Error):
+            times = process.cpu_times()
+            cpu_s += times.user + times.system
+            memory_bytes += process.memory_info().rss
+    return Usage(round(cpu_s * SECOND), memory_bytes)
+
+
+def measure_activity(processes: list[psutil.Process]) -> Activity:
+    switches = 0
+    cpu_s = 0.0
+    is_running = False
+    for process in processes:
+        for task in list_tasks(process):
+            with suppress(psutil.Error):
+                switches += sum(task.num_ctx_switches())
+                cpu_s += sum(task.cpu_times()[:2])
+                is_running |= REPORTS_THREAD_STATES and task.status() in _BUSY_STATES
+    return Activity(switches, cpu_s, is_running)
+
+
+def list_tasks(process: psutil.Process) -> list[psutil.Process]:
+    """Return the process's threads where the system reports on each, and otherwise the process."""
+    if not REPORTS_THREAD_STATES:
+        return [process]
+    tasks = []
+    with suppress(psutil.Error):
+        for thread in process.threads():
+            with suppress(psutil.Error):
+                tasks.append(psutil.Process(thread.id))
+    return tasks

@@ -1,0 +1,42 @@
+"""Detects when a node has finished processing its input, so that `step` can stop it again.
+
+A node is quiescent if its stdin is consumed, its stdout is drained, none of its threads is runnable, and none has been
+scheduled between two samples. One sample is not enough: it can fall between one thread's signal and another's wakeup.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster.core.types import MS, SECOND, Micros
+from cluster.router.pipes import NodePipes, count_unread_bytes
+from cluster.router.process_groups import Activity, find_members, measure_activity
+from cluster.runtime.platform import REPORTS_THREAD_STATES
+
+TIMEOUT_US: Final[Micros] = 1 * SECOND
+# Without thread states, a runnable thread that waits for a CPU looks idle, so the samples must be further apart.
+SAMPLE_INTERVAL_US: Final[Micros] = 2 * MS if REPORTS_THREAD_STATES else 30 * MS
+
+
+class QuiescenceWait:
+    """One wait for a node. Call `poll` at `due_us`."""
+
+    def __init__(self, request: int, pipes: NodePipes, now_us: Micros) -> None:
+        self.request = request
+        self.due_us = now_us
+        self.deadline_us = now_us + TIMEOUT_US
+        self._pipes = pipes
+        self._processes = find_members([pipes.pid])[pipes.pid]
+        self._previous: Activity | None = None
+
+    def poll(self, now_us: Micros) -> bool:
+        """Take a sample, and return whether the node is quiescent or gone."""
+        pipes = self._pipes
+        if not pipes.is_connected:
+            return True
+        self.due_us = now_us + SAMPLE_INTERVAL_US
+        has_pending_io = pipes.unread_input(now_us)[0] or count_unread_bytes(pipes.stdout)
+        activity = None if has_pending_io else measure_activity(self._processes)
+        is_quiescent = activity is not None and not activity.is_running and activity == self._previous
+        self._previous = activity
+        return is_quiescent

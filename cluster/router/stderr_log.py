@@ -1,0 +1,63 @@
+"""Saves the nodes' stderr to their log files, and reports its lines up to a rate limit."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry.traffic import STDERR_CHARS_MAX, StderrLine, StderrLogged
+
+LOG_BYTES_MAX: Final = 32 * 1024 * 1024  # then NODE.log becomes NODE.log.1
+LINES_PER_S_MAX: Final = 1_000  # per node
+_BATCH_LINES_MAX = 500
+
+
+class StderrLog:
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._files: dict[NodeId, int] = {}
+        self._partial: dict[NodeId, bytes] = {}
+        self._lines: list[StderrLine] = []
+        self._skipped = 0
+        self._second = 0
+        self._lines_this_second = Counter[NodeId]()
+
+    def append(self, node: NodeId, data: bytes, now_us: Micros) -> None:
+        """Handle a node's output. Empty `data` marks the end of a process's output."""
+        with suppress(OSError):  # a full disk must not end the run
+            self._save(node, data)
+        *lines, partial = (self._partial.pop(node, b"") + data).split(b"\n")
+        if data:
+            self._partial[node] = partial[: 4 * STDERR_CHARS_MAX]
+        elif partial:
+            lines.append(partial)
+        if now_us // SECOND != self._second:
+            self._second = now_us // SECOND
+            self._lines_this_second.clear()
+        reported = lines[: LINES_PER_S_MAX - self._lines_this_second[node]]
+        self._lines_this_second[node] += len(reported)
+        self._skipped += len(lines) - len(reported)
+        for line in reported:
+            self._lines.append(StderrLine(now_us, node, line.decode(errors="replace").rstrip()[:STDERR_CHARS_MAX]))
+
+    def _save(self, node: NodeId, data: bytes) -> None:
+        if node not in self._files:
+            self._files[node] = os.open(self._directory / f"{node}.log", os.O_CREAT | os.O_WRONLY | os.O_APPEND, 0o600)
+        descriptor = self._files[node]
+        os.write(descriptor, data)
+        if os.lseek(descriptor, 0, os.SEEK_CUR) > LOG_BYTES_MAX:
+            os.close(self._files.pop(node))
+            os.replace(self._directory / f"{node}.log", self._directory / f"{node}.log.1")
+
+    def take(self, now_us: Micros) -> list[StderrLogged]:
+        events = [
+            StderrLogged(now_us, tuple(self._lines[start : start + _BATCH_LINES_MAX]), 0 if start else self._skipped)
+            for start in range(0, max(len(self._lines), bool(self._skipped)), _BATCH_LINES_MAX)
+        ]
+        self._lines = []
+        self._skipped = 0
+        return events

@@ -1,0 +1,208 @@
+"""The checks of a lab of user-supplied nodes: the workload's checker, the protocol, availability and vacuity.
+
+Invariant: safety is checked from the client history and from observed messages, never from a node's own assessment.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from array import array
+from collections.abc import Callable
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
+from cluster.core.types import MS, Micros
+from cluster.maelstrom.control import Problem, Severity
+from cluster.supervisor.checkers import LiveCheckers, Publish
+from cluster.supervisor.own.history_checks import create_history_check
+from cluster.telemetry.control import NOT_SWAPPED, History, HistoryLine, OwnSpec
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeComplaint, RoleTaken
+from cluster.telemetry.script.results import repetition_client_name
+from cluster.telemetry.traffic import RunChecked, TrafficCounted
+from cluster.telemetry.view import LINE_CHARS_MAX
+from cluster.telemetry.violations import ViolationDetail
+
+PROTOCOL: Final = "protocol"
+AVAILABILITY: Final = "availability"
+ELECTION_SAFETY: Final = "election safety"
+NEMESIS: Final = "nemesis"  # the client name of the nemesis
+SUCCESSES_MIN: Final = 10
+
+_PARTITION_KINDS = ("cut", "isolate")
+_READS = ("read", "poll", "list_committed_offsets")
+_REPETITION_PREFIX = repetition_client_name(0).removesuffix("0")
+_LATENCIES_MAX = 2_000_000
+_WITNESS_LINES_MAX = 60
+# Above this share of timeouts without any fault, the nodes are too slow for the rate.
+_OVERLOAD_RATIO = 0.1
+
+
+class OwnCheckers(LiveCheckers):
+    """Reuses the operation counters of `LiveCheckers`, and replaces its checks.
+
+    The router sends the whole history in real-time order, so lines need no sorting.
+    """
+
+    def __init__(
+        self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
+    ) -> None:
+        super().__init__(publish, record_line, clock)
+        self._options = options
+        self._check = create_history_check(options)
+        self._opened_us: Micros = 0
+        self._is_finishing = False
+        self._all_latencies_us = array("q")
+        self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
+        self._unsupported = ""
+        self._terms_seen = 0
+        self._traffic = TrafficCounted(0)
+        self._active_faults: dict[int, FaultBegan] = {}
+        self._partitions: dict[int, FaultBegan] = {}
+        self._overlapped: set[int] = set()  # partitions whose drops may be attributed to another one
+        self._healthy_timeouts = 0
+
+    def add_history(self, history: History, now: Micros) -> None:
+        for line in history.lines:
+            self._record_line(line)
+            # In lab time, a freeze is neither an outage nor a slow read. Witnesses show the time since the lab opened.
+            in_lab_time = replace(line, at_us=self._clock.past_lab_time(line.at_us) - self._opened_us)
+            if not self._is_finishing:
+                self._check.feed(in_lab_time)
+            if not line.is_final and line.f != "assign":
+                self._count(line)
+                self._gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
+                if line.kind == "ok" and line.f not in _READS:
+                    self.record_write(line.at_us)
+        self._latencies += history.latencies_us
+        self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
+
+    def handle_event(self, event: Event) -> None:
+        match event:
+            case LabOpened():
+                self._opened_us = event.at_us
+            case TrafficCounted():
+                if not self._active_faults:
+                    self._healthy_timeouts += event.timeouts - self._traffic.timeouts
+                self._traffic = event
+            case RoleTaken(role="leader") if event.term:
+                self._terms_seen += 1
+            case FaultBegan():
+                self._active_faults[event.id] = event
+                if event.kind in _PARTITION_KINDS:
+                    self._partitions[event.id] = event
+                    if len(active := self._partitions.keys() & self._active_faults.keys()) > 1:
+                        self._overlapped |= active
+            case FaultEnded():
+                self._active_faults.pop(event.id, None)
+
+    def report_problem(self, problem: Problem) -> None:
+        """Log a node's misbehavior, and fail the matching check if it is a violation."""
+        suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
+        text = problem.text.removeprefix(f"{problem.node}: ")
+        self._publish(NodeComplaint(problem.node, now_us(), text + suppressed))
+        if problem.severity is Severity.UNSUPPORTED:
+            self._unsupported = self._unsupported or problem.text
+        elif problem.severity in (Severity.VIOLATION, Severity.TWO_LEADERS):
+            check = PROTOCOL if problem.severity is Severity.VIOLATION else ELECTION_SAFETY
+            first, count = self._violations.get(check, (problem, 0))
+            self._violations[check] = (first, count + 1 + problem.suppressed)
+            self._emit_problem_statuses(now_us())
+
+    def tick(self, now: Micros, read_us: Micros | None = None) -> None:
+        if not self._is_finishing:
+            self._emit(self._check.name, self._check.status(), now)
+        self._emit_problem_statuses(now)
+
+    def _emit(self, check: str, status: CheckStatus, now: Micros) -> None:
+        self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
+
+    def _emit_problem_statuses(self, now: Micros) -> None:
+        for check, checked in ((PROTOCOL, self._traffic.messages), (ELECTION_SAFETY, self._terms_seen)):
+            if check in self._violations:
+                first, count = self._violations[check]
+                more = f" (and {count - 1} more)" if count > 1 else ""
+                self._emit(
+                    check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail((first.node,))), now
+                )
+            elif check == PROTOCOL or checked:
+                self._emit(check, CheckStatus(OK, checked, ""), now)
+
+    # ---- the end of the run -----------------------------------------------------------------------------------------
+
+    async def finish(self) -> None:
+        """Run the final checks, and emit their statuses and `RunChecked`."""
+        self._is_finishing = True
+        result = await asyncio.to_thread(self._check.finish)
+        now = now_us()
+        self._publish(self.take_op_counts(now))
+        self._emit(self._check.name, result.status, now)
+        self._emit_problem_statuses(now)
+        if self._options.availability:
+            self._emit(AVAILABILITY, self._check_availability(), now)
+        self._publish(
+            RunChecked(
+                now,
+                vacuous=self._explain_vacuity(result.vacuous),
+                witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
+                notes=self._build_notes(),
+                metrics={**self._measure(), **(result.metrics or {})},
+            )
+        )
+
+    def _check_availability(self) -> CheckStatus:
+        invoked = self._counts["invoke"]
+        succeeded = self._counts["ok"]
+        if not invoked:
+            return CheckStatus(UNKNOWN, 0, "no operation was invoked")
+        required = self._options.availability
+        evidence = f"{succeeded} of {invoked} operations succeeded ({succeeded / invoked:.2%}; required {required:.2%})"
+        return CheckStatus(OK if succeeded / invoked >= required else VIOLATED, invoked, evidence)
+
+    def _explain_vacuity(self, from_checker: str) -> str:
+        if self._unsupported:
+            return self._unsupported
+        if self._counts["ok"] < SUCCESSES_MIN:
+            return f"only {self._counts['ok']} operations succeeded; at least {SUCCESSES_MIN} are needed"
+        return from_checker or self._find_ineffective_partition()
+
+    def _find_ineffective_partition(self) -> str:
+        """Describe a partition that dropped nothing. Nodes that never exchange messages cannot be affected by one."""
+        if not self._traffic.node_messages:
+            return ""
+        drops = self._traffic.drops_by_fault
+        # Repeated and overlapping partitions count as one: some are cut short, or lose their drops to another.
+        pooled = {
+            number
+            for number, fault in self._partitions.items()
+            if fault.by == NEMESIS or number in self._overlapped or fault.by.startswith(_REPETITION_PREFIX)
+        }
+        has_pool_dropped = any(drops.get(number) for number in pooled)
+        for number in self._partitions:
+            if not (has_pool_dropped if number in pooled else drops.get(number)):
+                return f"partition #{number} dropped no message between nodes"
+        return ""
+
+    def _build_notes(self) -> tuple[str, ...]:
+        notes = []
+        if self._partitions and not self._traffic.node_messages:
+            notes.append("the nodes sent no messages to each other, so partitions had no effect")
+        invoked = self._counts["invoke"]
+        if self._healthy_timeouts > max(SUCCESSES_MIN, _OVERLOAD_RATIO * invoked):
+            notes.append(
+                f"{self._healthy_timeouts} of {invoked} operations timed out while no fault was active; "
+                "timeouts can hide bugs, so try a lower --rate"
+            )
+        return tuple(notes)
+
+    def _measure(self) -> dict[str, float]:
+        metrics = {}
+        if invoked := self._counts["invoke"]:
+            metrics["server_messages_per_op"] = round(self._traffic.server_messages / invoked, 2)
+        if latencies := sorted(self._all_latencies_us):
+            for name, fraction in (("p50", 0.5), ("p99", 0.99), ("max", 1.0)):
+                metrics[f"latency_{name}_ms"] = latencies[min(len(latencies) - 1, int(fraction * len(latencies)))] / MS
+        return metrics

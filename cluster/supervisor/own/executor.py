@@ -1,0 +1,104 @@
+"""Executes commands against a lab of user-supplied nodes. Those that concern messages or clients go to the router."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+
+from cluster.clock.monotonic import now_us
+from cluster.commands import model
+from cluster.commands.command import BaseCommand
+from cluster.commands.verbs import own
+from cluster.core.errors import UsageError
+from cluster.maelstrom.control import AwaitQuiescence, Response, RunCommand
+from cluster.supervisor.executor import CommandAnswer, CommandExecutor
+from cluster.supervisor.own.lab import OwnLab
+from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, Needless
+from cluster.telemetry.roster import build_roster
+from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING, Intervened
+
+_BUILT_IN_CONDITIONS = ("suspected", "voter")
+_RATE_IF_UNSET = 20.0
+
+
+class OwnExecutor(CommandExecutor):
+    _lab: OwnLab
+
+    def __init__(self, lab: OwnLab) -> None:
+        super().__init__(lab)
+        self._step_lock = asyncio.Lock()
+
+    def _dispatch(self, command: model.Command, issuer: str, text: str) -> CommandAnswer:
+        parsed: BaseCommand = command
+        self._check_phase(parsed)
+        if isinstance(parsed, own.Finish):
+            self._expectations.cancel_repeated((), everything=True)
+            self._lab.finish()
+            return "running final reads and checks"
+        if isinstance(parsed, own.Step):
+            return self._step()
+        if isinstance(parsed, own.Interception):
+            resolved = parsed.resolved(build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30)))
+            return self._intercept(resolved, self._send_to_router(resolved), issuer)
+        if isinstance(parsed, model.Put | model.Get):
+            self._check_client_operation(parsed)
+            return self._await_operation(self._send_to_router(parsed))
+        if isinstance(parsed, model.Expect) and parsed.condition in _BUILT_IN_CONDITIONS:
+            raise UsageError(f"'{parsed.condition}' needs the built-in nodes, and is not available for your own")
+        if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
+            self._lab.workload.rate = _RATE_IF_UNSET
+        return super()._dispatch(command, issuer, text)
+
+    def _check_phase(self, command: BaseCommand) -> None:
+        phase = self._lab.phase
+        if phase == RUNNING or isinstance(command, model.Keep):
+            return
+        if phase not in (FINISHING, FINISHED):
+            raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
+        if isinstance(command, own.Finish):
+            raise Needless("the run has already finished")
+        raise UsageError("the run has finished: start a new one to run more commands")
+
+    def _check_client_operation(self, command: model.Put | model.Get) -> None:
+        workload = self._lab.options.workload
+        if workload != "lin-kv":
+            raise UsageError(f"'{command.verb}' needs the lin-kv workload, not {workload}: use 'send' instead")
+        if isinstance(command, model.Get) and command != model.Get(command.key):
+            raise UsageError(f"read mode '{command.mode}' needs the built-in nodes: use 'get {command.key}'")
+        self._check_can_wait()
+
+    def _send_to_router(self, command: BaseCommand) -> asyncio.Future[Response]:
+        return self._lab.router.request(partial(RunCommand, text=command.canonical()))
+
+    async def _await_operation(self, pending: asyncio.Future[Response]) -> CommandResult:
+        response = await pending
+        if not response.is_ok:
+            raise CommandFailed(response.text)
+        return CommandResult(CommandOutcome.DONE, response.text, response.value)
+
+    async def _intercept(self, command: BaseCommand, pending: asyncio.Future[Response], issuer: str) -> str:
+        response = await pending
+        if not response.is_ok:
+            raise UsageError(response.text)
+        if not isinstance(command, own.Break | own.ClearRules):
+            text = response.text if isinstance(command, own.MessageCommand) else command.canonical()
+            self._lab.event_hub.emit(Intervened(now_us(), text[:300], issuer))
+        return response.text
+
+    async def _step(self) -> str:
+        """Deliver one message, and let only its receiver run until it is quiescent."""
+        lab = self._lab
+        async with self._step_lock:
+            if not lab.leases.frozen:
+                raise UsageError("the lab is running: use 'freeze' or 'break on TYPE' first")
+            delivery = await self._send_to_router(own.Step())
+            if not delivery.is_ok:
+                raise UsageError(delivery.text)
+            node = delivery.value
+            if node not in lab.members.nodes or lab.leases.paused(node):
+                return delivery.text
+            lab.fleet.set_paused(node, False, "step")
+            quiescence = await lab.router.request(partial(AwaitQuiescence, node=node))
+            if not lab.ending:
+                lab.faults.reconcile(because="freeze")
+            return delivery.text if quiescence.is_ok else f"{delivery.text}; {node} was still busy after 1 s"

@@ -1,0 +1,261 @@
+"""A lab of user-supplied nodes, and the phases of its run: start, workload and nemesis, final reads and checks."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import random
+import shlex
+from collections.abc import Callable
+from functools import partial
+
+from msgspec.structs import replace
+
+from cluster.clock.monotonic import now_us
+from cluster.commands.verbs.own import Finish
+from cluster.core.types import SECOND, Micros
+from cluster.maelstrom import control
+from cluster.maelstrom.nemesis import Nemesis
+from cluster.processes.owner import ProcessOwner
+from cluster.processes.zygote import Exited, Report
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.lab import Lab
+from cluster.supervisor.members import LabLocation
+from cluster.supervisor.own.checkers import NEMESIS, OwnCheckers
+from cluster.supervisor.own.members import ROUTER, OwnMembers
+from cluster.supervisor.own.router_link import RouterLink
+from cluster.supervisor.workload import Workload
+from cluster.telemetry import events as e
+from cluster.telemetry import traffic
+from cluster.telemetry.control import History, HistoryLine, LabSpec, SetPlan, SetRate
+from cluster.telemetry.roster import leader_of
+from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
+
+NEMESIS_FAULTY_US: Micros = 8 * SECOND
+NEMESIS_HEALED_US: Micros = 3 * SECOND
+_FOREVER_US: Micros = 365 * 86_400 * SECOND
+
+
+class RouterWorkload(Workload):
+    """Sets the rate of the router's clients. Their writes are verified by the final reads, not after each heal."""
+
+    send_rate: Callable[[SetRate], None]
+
+    def set_rate(self, rate: float) -> None:
+        super().set_rate(rate)
+        self.send_rate(SetRate(rate))
+
+    def verify_acked_writes(self) -> None:
+        return
+
+
+class OwnLab(Lab):
+    """Runs the user's program behind the router.
+
+    Args:
+        record_event: Writes an event to the recording only.
+        end: Requests the shutdown of the lab, with a reason.
+    """
+
+    checkers: OwnCheckers
+    members: OwnMembers
+    workload: RouterWorkload
+    members_type = OwnMembers
+    workload_type = RouterWorkload
+
+    def __init__(
+        self,
+        spec: LabSpec,
+        location: LabLocation,
+        event_hub: EventHub,
+        children: ProcessOwner,
+        tasks: asyncio.TaskGroup,
+        record_history: Callable[[HistoryLine], None],
+        record_event: Callable[[e.Event], None],
+        end: Callable[[str], None],
+    ) -> None:
+        assert spec.own is not None, "this class is only for user-supplied nodes"
+        self.options = spec.own
+        super().__init__(spec, location, event_hub, children, tasks, record_history)
+        self._record_event = record_event
+        self._end = end
+        self.router = RouterLink(self._handle_router_report)
+        self.workload.send_rate = self.router.send
+        self._paused: tuple[str, ...] = ()
+        self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
+
+    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> OwnCheckers:
+        return OwnCheckers(self.options, self.event_hub.emit, record_history, self.clock)
+
+    def _describe(self) -> e.LabOpened:
+        program = shlex.join(argument.decode(errors="replace") for argument in self.options.command)
+        return replace(
+            super()._describe(),
+            profile="",
+            tuning=None,
+            kind=traffic.OWN,
+            workload=self.options.workload,
+            consistency=self.options.consistency,
+            program=program[:LINE_CHARS_MAX],
+            log_dir=os.fspath(self.members.log_dir),
+        )
+
+    @property
+    def phase(self) -> str:
+        return self.event_hub.view.traffic.phase
+
+    def _enter(self, phase: str, detail: str = "") -> None:
+        self.event_hub.emit(traffic.PhaseChanged(now_us(), phase, detail))
+
+    def _fail(self, why: str) -> None:
+        """Abort the run. Nothing can be learned from the lab any more, so it ends even if it is kept."""
+        if self.phase != traffic.FAILED and not self.ending:
+            self._enter(traffic.FAILED, why)
+            self._cancel_schedules()
+            self.tasks.create_task(self._end_after_failure())
+
+    async def _end_after_failure(self) -> None:
+        await self.event_hub.wait_until(lambda view: bool(view.operators), 5 * SECOND)  # so that one sees the error
+        self._end("the run failed")
+
+    # ---- phases -----------------------------------------------------------------------------------------------------
+
+    def start(self, execute: Callable[[str, int, str], None]) -> None:
+        """Start the run. `execute` runs the commands of the nemesis."""
+        self.announce()
+        self.tasks.create_task(self._start(execute))
+
+    async def _start(self, execute: Callable[[str, int, str], None]) -> None:
+        await self.router.listen(self.members.router_socket)
+        self.members.start_clients("started")
+        await self.router.wait_until_connected()
+        for node in self.members.nodes:
+            self.members.start_node(node, "started")
+        # The router reports a node that does not respond in time.
+        await self.event_hub.wait_until(
+            lambda view: all(node.process == "up" for node in view.nodes.values()), _FOREVER_US
+        )
+        if self.phase != traffic.STARTING:
+            return
+        self._enter(traffic.RUNNING)
+        self.workload.set_rate(self.workload.rate)
+        if self.options.for_us:
+            self._schedules.append(self.tasks.create_task(self._finish_after(self.options.for_us)))
+        if self.options.nemesis:
+            self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
+
+    async def _finish_after(self, duration_us: Micros) -> None:
+        await self.clock.sleep(duration_us)
+        self.finish()
+
+    async def _run_nemesis(self, execute: Callable[[str, int, str], None]) -> None:
+        nemesis = Nemesis(self.options.nemesis, self.members.nodes, random.Random(self.members.seed))
+        faulty_us = self.options.nemesis_interval_us or NEMESIS_FAULTY_US
+        while True:
+            await self.clock.sleep(self.options.nemesis_interval_us or NEMESIS_HEALED_US)
+            execute(NEMESIS, 0, f"{nemesis.next_fault(leader_of(self.event_hub.view))} for {faulty_us // 1_000}ms")
+            await self.clock.sleep(faulty_us)
+
+    def _cancel_schedules(self) -> None:
+        while self._schedules:
+            self._schedules.pop().cancel()
+
+    def finish(self) -> None:
+        """Heal all faults, stop the workload, and start the final reads and checks. Do nothing unless running."""
+        if self.phase != traffic.RUNNING or self.ending:
+            return
+        self._enter(traffic.FINISHING)
+        self._cancel_schedules()
+        self.workload.set_rate(0)
+        if self.leases.frozen or self.time.freeze_at:
+            self.time.resume()
+        self.faults.end_and_reconcile(self.leases.active(), "healed")
+        self.tasks.create_task(self._run_final_checks())
+
+    async def _run_final_checks(self) -> None:
+        await self.event_hub.wait_until(self._have_nodes_recovered, self.options.init_timeout_us)
+        response = await self.router.request(lambda number: control.RunCommand(number, Finish().canonical()))
+        if response.is_ok:
+            await self.checkers.finish()
+            if self.phase == traffic.FINISHING:
+                self._enter(traffic.FINISHED)
+
+    def _have_nodes_recovered(self, view: ClusterView) -> bool:
+        return all(
+            (node.process == "up" and node.epoch == self.fleet.epoch(name)) or not self.fleet.should_run(name)
+            for name, node in view.nodes.items()
+        )
+
+    # ---- events -----------------------------------------------------------------------------------------------------
+
+    def handle_event(self, event: e.Event) -> None:
+        self.time.handle_event(event)
+        match event:
+            case e.PlanChanged(plan=plan):
+                self.router.send(SetPlan(plan))
+            case e.FreezeChanged(frozen=frozen):
+                self.router.send(control.SetFrozen(frozen))
+            case e.FaultBegan() | e.FaultEnded():
+                paused = tuple(filter(self.leases.paused, self.members.nodes))
+                if paused != self._paused:
+                    self._paused = paused
+                    self.router.send(control.SetPaused(paused))
+            case e.UnexpectedExit():
+                self._handle_exit(event)
+            case e.LightChanged(state="violated") if self.options.nemesis:
+                self.finish()
+
+    def handle_process_report(self, report: Report) -> None:
+        """Delay a node's exit until the router has saved its last output, from which the exit is explained."""
+        node = report.name.partition(".")[0]
+        if isinstance(report, Exited) and node != ROUTER and not self.ending:
+            self.router.submit(partial(control.DrainOutput, node=node), lambda _: self.fleet.handle_report(report))
+        else:
+            self.fleet.handle_report(report)
+
+    def _handle_exit(self, exit: e.UnexpectedExit) -> None:
+        name = exit.process
+        status = f"was killed by {exit.signal}" if exit.signal else f"exited with status {exit.exit_code}"
+        if exit.exit_code is None and not exit.signal:
+            status = f"was {exit.how}"
+        cause = f": {_find_cause(exit.last_words)}" if exit.last_words and exit.by_itself else ""
+        log = f"(see {self.members.log_dir / name}.log)"
+        if name == ROUTER:
+            self._fail(f"the router {status}{cause}")
+        elif not self.router.is_open:
+            return  # nodes exit when their stdin closes, and the router's exit is reported next
+        elif self.phase == traffic.STARTING:
+            self._fail(f"{name} {status} during init{cause} {log}")
+        elif exit.by_itself or not exit.signal:  # a signal from outside is just another fault
+            text = f"{name} {status}{cause} {log}"
+            self.checkers.report_problem(control.Problem(name, control.Severity.VIOLATION, text))
+
+    def _handle_router_report(self, report: control.FromRouter) -> None:
+        match report:
+            case control.Operations(lines=lines, latencies_us=latencies_us):
+                self.checkers.add_history(History(tuple(lines), tuple(latencies_us)), now_us())
+            case control.Telemetry(event=traffic.StdinWritten() as event):
+                self._record_event(event)
+            case control.Telemetry(event=event):
+                self.event_hub.emit(event)
+                if isinstance(event, e.NodeReady):
+                    self.fleet.ready(event)
+            case control.Problem(severity=control.Severity.FATAL):
+                self._fail(f"{report.text} (see {self.members.log_dir / report.node}.log)")
+            case control.Problem():
+                self.checkers.report_problem(report)
+            case control.BreakpointHit() if self.phase == traffic.RUNNING and not self.ending:
+                self.time.ensure_frozen()
+            case control.BreakpointHit():
+                self.router.send(control.SetFrozen(False))
+
+
+def _find_cause(last_lines: tuple[str, ...]) -> str:
+    """Return the line of a crash log that most likely names the error. Many runtimes print a stack trace after it."""
+    for line in reversed(last_lines):
+        words = line.lower().split()
+        if not line[0].isspace() and any(
+            mark in word for word in words[:4] for mark in ("error", "exception", "panic")
+        ):
+            return line
+    return last_lines[-1].strip()

@@ -1,0 +1,65 @@
+"""Configures the processes of a lab of user-supplied nodes: the router, and the user's program for each node."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from cluster.core.types import NodeId
+from cluster.maelstrom.control import LaunchSpec, RouterSpec
+from cluster.supervisor.members import Members
+from cluster.telemetry.control import OwnSpec
+
+ROUTER: Final = "router"
+
+
+class OwnMembers(Members):
+    def _register_processes(self) -> None:
+        for node in self.nodes:
+            self._fleet.register(node, partial(self._build_node_launch, node), is_node=True, is_external=True)
+        self._fleet.register(ROUTER, self._build_router_launch, is_node=False, can_pause=False)
+
+    @property
+    def _options(self) -> OwnSpec:
+        assert self._spec.own is not None, "this class is only for user-supplied nodes"
+        return self._spec.own
+
+    @property
+    def log_dir(self) -> Path:
+        return Path(self._options.log_dir or self._location.log_dir)
+
+    @property
+    def router_socket(self) -> str:
+        return str(Path(self._location.socket_path).with_name("router.sock"))
+
+    @property
+    def _pipes_socket(self) -> str:
+        return str(Path(self._location.socket_path).with_name("pipes.sock"))
+
+    def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
+        spec = LaunchSpec(
+            node=node,
+            epoch=epoch,
+            command=self._options.command,
+            python_path=self._options.python_path,
+            data_dir=str(self._data_dir(node)),
+            pipes_path=self._pipes_socket,
+        )
+        return "cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_dir / f"{node}.log"
+
+    def _build_router_launch(self, _epoch: int) -> tuple[str, bytes, Path]:
+        spec = RouterSpec(
+            own=self._options,
+            nodes=self.nodes,
+            clients=self._spec.clients,
+            seed=self.seed,
+            control_path=self.router_socket,
+            pipes_path=self._pipes_socket,
+            clock_path=self._location.clock_path,
+            log_dir=str(self.log_dir),
+            records_stdin=bool(self._spec.record),
+        )
+        return "cluster.router.process:run", msgspec.msgpack.encode(spec), self.log_dir / f"{ROUTER}.log"

@@ -1,0 +1,246 @@
+"""`faultline own PROGRAM`: run a user's Maelstrom-protocol nodes under faults, in the dashboard or headless."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+from msgspec.structs import replace
+
+from cluster.commands.dialect import OWN_LAB
+from cluster.commands.script import ScriptLine, parse_script_lines
+from cluster.core.errors import UsageError
+from cluster.core.types import MS, NODES_MAX, SECOND, Micros
+from cluster.maelstrom.topology import TOPOLOGIES
+from cluster.maelstrom.workloads import WORKLOADS
+from cluster.telemetry.control import SEED_MAX, LabSpec, OwnSpec
+from cluster.text.input_files import read_script
+from tui.cli import own_options
+from tui.option_types import Duration, OperationsPerSecond
+
+HEADLESS_RUN_US: Micros = 20 * SECOND
+
+_TRANSACTIONS = ("txn-list-append", "txn-rw-register")
+# The options that only some workloads use.
+_WORKLOADS_OF_OPTION = {
+    "topology": ("broadcast",),
+    "consistency": _TRANSACTIONS,
+    "key_count": ("lin-kv", "kafka", *_TRANSACTIONS),
+    "max_txn_length": _TRANSACTIONS,
+    "max_writes_per_key": ("kafka", *_TRANSACTIONS),
+}
+_HEADLESS_OPTIONS = {
+    "as_json": "--json",
+    "test_count": "--test-count",
+    "log_stderr": "--log-stderr",
+    "log_net_send": "--log-net-send",
+    "log_net_recv": "--log-net-recv",
+}
+
+EPILOG = """\b
+Examples:
+  faultline own ./echo.py -w echo -n 1
+  faultline own go run . -n 3 -w broadcast -- --verbose
+  faultline own ./raft.py --nemesis partition --headless --for 60s
+  echo 'at 3 partition n0 | rest for 4s' | faultline own ./raft.py --headless --script -
+
+Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
+at n0. Put the program's own options after `--`. Replacing `maelstrom test` with `faultline own` works.
+
+\b
+Exit codes:
+  0  passed
+  1  violation, protocol error or missed expectation
+  2  usage error
+  3  vacuous or inconclusive
+  4  a node did not start, or environment failure
+"""
+
+
+@click.command("own", epilog=EPILOG)
+@click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS]")
+@click.option("--bin", "binary", default="", metavar="FILE", help="The program. Other arguments are passed to it.")
+@click.option(
+    "-w",
+    "--workload",
+    type=click.Choice(list(WORKLOADS), case_sensitive=False),
+    default="lin-kv",
+    metavar="NAME",
+    help=f"One of {', '.join(WORKLOADS)}.  [default: lin-kv]",
+)
+@click.option("-n", "--node-count", type=click.IntRange(1, NODES_MAX), help="Number of nodes.  [default: 5]")
+@click.option("--nodes", "node_names", default="", metavar="N|IDS", help="Number of nodes, or their IDs: n1,n2,n3.")
+@click.option(
+    "--rate", type=OperationsPerSecond(0, 100_000), default=20.0, show_default=True, help="Operations per second."
+)
+@click.option(
+    "--clients", "--concurrency", default="2n", show_default=True, metavar="N", help="Clients; 2n is two per node."
+)
+@click.option(
+    "--latency",
+    type=own_options.Latency(),
+    default="0",
+    help="Mean delay between nodes and services. A plain number is in ms.  [default: 0]",
+)
+@click.option(
+    "--latency-dist",
+    type=click.Choice(["constant", "uniform", "exponential"], case_sensitive=False),
+    default="constant",
+    show_default=True,
+    help="Distribution of the delay.",
+)
+@click.option(
+    "--topology", type=click.Choice(TOPOLOGIES, case_sensitive=False), help="Broadcast topology.  [default: grid]"
+)
+@click.option("--availability", default="", metavar="total|RATIO", help="Required ratio of successful operations.")
+@click.option(
+    "--consistency",
+    "--consistency-models",
+    metavar="MODELS",
+    help="Comma-separated models for transactions.  [default: strict-serializable]",
+)
+@click.option("--key-count", type=click.IntRange(1, 500), help="Keys in use at one time.")
+@click.option("--max-txn-length", type=click.IntRange(1, 100), help="Operations per transaction.  [default: 4]")
+@click.option(
+    "--max-writes-per-key",
+    type=click.IntRange(1, 1_000_000),
+    help="Writes before a key is retired.  [default: 16; kafka: 128]",
+)
+@click.option(
+    "--leader",
+    default="",
+    metavar="TYPE[.FIELD]",
+    help="The message type that identifies the leader, and its term field.  [default: append_entries.term]",
+)
+@click.option("--nemesis", default="", metavar="partition,pause,kill", help="Inject faults until a check fails.")
+@click.option(
+    "--nemesis-interval", type=Duration(), help="Length of each fault and of each gap.  [default: 8s faulty, 3s healed]"
+)
+@click.option(
+    "--init-timeout", type=Duration(), default="10s", show_default=True, help="Time for a node to acknowledge init."
+)
+@click.option(
+    "--for",
+    "--time-limit",
+    "for_us",
+    type=Duration(),
+    help="Time until the final reads and checks.  [default: 20s if headless, or until 3s after the script ends]",
+)
+@click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for all random choices.  [default: random]")
+@click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
+@click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
+@click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")
+@click.option("--headless", is_flag=True, help="Run without the dashboard and print a report.")
+@click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
+@click.option("--test-count", type=click.IntRange(1, 10_000), help="Repeat a headless run until one does not pass.")
+@click.option("--log-stderr", is_flag=True, help="Print the nodes' stderr (headless).")
+@click.option("--log-net-send", is_flag=True, help="Print each message when it is sent (headless).")
+@click.option("--log-net-recv", is_flag=True, help="Print each message when it is delivered (headless).")
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
+def command(**options: Any) -> int:
+    """Test your own distributed system, written in any language, under faults.
+
+    Without a terminal, or with an option that only a headless run has, the run is headless.
+    """
+    spec = _build_spec(options)
+    assert spec.own is not None
+    steps = _load_script(options["script"], spec)
+    for_us = _run_length(options["for_us"], steps)
+    if options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS) or not _has_terminal(options["script"]):
+        from tui.cli.own_headless import Output, run_own_headless
+
+        runs = options["test_count"] or 1
+        if runs > 1 and (spec.record or spec.keep):
+            raise UsageError("--test-count cannot be combined with --record or --keep")
+        output = Output(options["as_json"], options["log_stderr"], options["log_net_send"], options["log_net_recv"])
+        return run_own_headless(spec, steps, for_us, runs, output)
+
+    from tui.cli.dashboard import run_dashboard
+
+    own = replace(spec.own, for_us=options["for_us"] or 0, log_dir=own_options.create_log_dir())
+    return run_dashboard(
+        replace(spec, own=own),
+        steps,
+        theme=options["theme"],
+        ascii_only=options["ascii_only"],
+        reads_stdin=options["script"] == "-",
+    )
+
+
+def _has_terminal(script: str) -> bool:
+    import os
+    import sys
+
+    has_input = script == "-" or sys.stdin.isatty()
+    return has_input and sys.stdout.isatty() and os.environ.get("TERM") not in ("dumb", "unknown")
+
+
+def _build_spec(options: dict[str, Any]) -> LabSpec:
+    from cluster.session.journal import check_recording_path
+    from cluster.supervisor.profiles import check_spec
+
+    nodes = own_options.parse_nodes(options["node_count"], options["node_names"])
+    spec = LabSpec(
+        nodes=len(nodes),
+        members=nodes,
+        founders=nodes,
+        seed=options["seed"],
+        keep=options["keep"],
+        record=options["record"],
+        workload_rate=options["rate"],
+        clients=own_options.parse_clients(options["clients"], len(nodes)),
+        preloads=("cluster.router.process",),
+        own=_build_own_spec(options, len(nodes)),
+    )
+    check_spec(spec)
+    if spec.record:
+        check_recording_path(spec.record)
+    return spec
+
+
+def _build_own_spec(options: dict[str, Any], nodes: int) -> OwnSpec:
+    from cluster.check.workloads.consistency import parse_consistency
+
+    workload = options["workload"]
+    for name, workloads in _WORKLOADS_OF_OPTION.items():
+        if options[name] is not None and workload not in workloads:
+            raise UsageError(
+                f"--{name.replace('_', '-')} applies to {', '.join(workloads)}, not to workload {workload}"
+            )
+    nemesis = own_options.parse_nemesis(options["nemesis"], nodes)
+    interval_us = options["nemesis_interval"] or 0
+    if interval_us and not (nemesis and 100 * MS <= interval_us <= 3_600 * SECOND):
+        raise UsageError("--nemesis-interval requires --nemesis, and a duration from 100ms to 1h")
+    leader_type, leader_field = own_options.parse_leader(options["leader"])
+    return OwnSpec(
+        command=own_options.resolve_command([*filter(None, [options["binary"]]), *options["program"]]),
+        workload=workload,
+        python_path=own_options.user_python_path(),
+        latency_us=options["latency"],
+        latency_distribution=options["latency_dist"],
+        topology=options["topology"] or "grid",
+        availability=own_options.parse_availability(options["availability"]),
+        consistency=parse_consistency(options["consistency"]) if options["consistency"] else (),
+        key_count=options["key_count"] or 0,
+        max_txn_length=options["max_txn_length"] or 4,
+        max_writes_per_key=options["max_writes_per_key"] or 0,
+        leader_type=leader_type,
+        leader_field=leader_field,
+        nemesis=nemesis,
+        nemesis_interval_us=interval_us,
+        init_timeout_us=options["init_timeout"],
+    )
+
+
+def _load_script(path: str, spec: LabSpec) -> list[ScriptLine]:
+    if not path:
+        return []
+    name, text = read_script(path)
+    return parse_script_lines(text, name, spec.members, OWN_LAB)
+
+
+def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
+    from tui.cli.live import run_length
+
+    return run_length(for_us, steps) if for_us or steps else HEADLESS_RUN_US
