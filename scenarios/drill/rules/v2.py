@@ -58,7 +58,7 @@ DETAIL_POINTS = 10  # of the diagnosis points
 DETAIL_BATCHES_MAX = 3  # the pinned batches whose details are accepted
 SEVERITY_POINTS = 2  # of the communication points
 UPDATE_POINTS = 3
-UNEXPLAINED_SHARE = 2 / 3  # of the impact and recovery points, lost without the right root cause
+UNEXPLAINED_SHARE = 2 / 3  # of the impact and recovery points, lost if the fix was not understood
 
 
 def score_drill(log: DrillLog) -> Score:
@@ -79,7 +79,7 @@ def score_drill(log: DrillLog) -> Score:
         part: round(max(0.0, points - sum(item.points for item in shortfalls if item.part == part)), 1)
         for part, points in max_points.items()
     }
-    penalties = _rounded(*_unexplained_fix(log, parts), *list_penalties(log, changes))
+    penalties = _rounded(*_unexplained_fix(log, parts, pins), *list_penalties(log, changes))
     diagnosis = last_diagnosis(log.actions)
     return Score(
         total=max(0, round(sum(parts.values()) - sum(penalty.points for penalty in penalties))),
@@ -182,10 +182,17 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
         yield _lateness(Reason.LATE_RECOVERY, RECOVERY_PART, points, "mitigated after", times.recover_s, target_s)
 
 
-def _unexplained_fix(log: DrillLog, parts: dict[str, float]) -> Iterator[Deduction]:
+def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+    """Yield the penalty for a wrong root cause, or for a right one that neither the detail nor a log line supports."""
+    has_evidence = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
     if not _is_root_cause_correct(log):
-        lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
-        yield Deduction(Reason.UNEXPLAINED_FIX, lost, "impact and recovery earn a third without the right root cause")
+        missing = "the right root cause"
+    elif _is_detail_correct(log) is False and not has_evidence:
+        missing = "the right detail or a relevant log line"
+    else:
+        return
+    lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
+    yield Deduction(Reason.UNEXPLAINED_FIX, lost, f"impact and recovery earn a third without {missing}")
 
 
 # ---- diagnosis and evidence

@@ -197,4 +197,13 @@ def test_basic_script_can_score_100_but_is_not_comparable() -> None:
     scripted = score_drill(replace(log, is_basic_script=True))
     assert (scripted.total, sum(scripted.max_points.values())) == (100, 100)
     assert scripted.incomparable_reason
-    assert losses(log).keys() == {Reason.NO_DETAIL, Reason.WEAK_EVIDENCE, Reason.NO_SEVERITY, Reason.NO_UPDATE}
+    assert {Reason.NO_DETAIL, Reason.WEAK_EVIDENCE, Reason.NO_SEVERITY, Reason.NO_UPDATE} <= losses(log).keys()
+
+
+@pytest.mark.parametrize(
+    ("support", "is_guess"),
+    [("at 90 pin ledger/payd", True), ("at 90 detail order-3", False), ("at 90 pin 3:ledger/payd:1", False)],
+)
+def test_right_root_cause_without_detail_or_evidence_counts_as_a_guess(support: str, is_guess: bool) -> None:
+    log = build_log(FIXED_IN_TIME, f"{support}; at 100 diagnose expired_lock; at 120 mitigate fencing on")
+    assert (Reason.UNEXPLAINED_FIX in losses(log)) is is_guess

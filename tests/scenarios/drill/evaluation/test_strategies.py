@@ -19,7 +19,8 @@ from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, everyt
 from tests.scenarios.drill.evaluation.table import score_strategy, simulated_total
 
 
-@pytest.mark.parametrize("seed_count", exhaustive_except([1, 8], [1]))
+# A guess is right once in eight drills, so the mean over a single seed varies by several points.
+@pytest.mark.parametrize("seed_count", exhaustive_except([4, 16], [4]))
 @pytest.mark.parametrize("name", BLIND_STRATEGIES)
 def test_blind_strategy_averages_at_most_40(name: str, seed_count: int) -> None:
     scores = score_strategy(BLIND_STRATEGIES[name], range(1, seed_count + 1))

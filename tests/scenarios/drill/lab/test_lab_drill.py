@@ -64,6 +64,17 @@ def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     assert found["log"]["deeds"][-1]["effect"] == "repair crew: diagnosed fault not found"
 
 
+def test_repair_needs_the_right_nodes(tmp_path: Path) -> None:
+    seed = SEED_COUNT["killed-1"]
+    (node,) = pick_fault(seed).nodes
+    other = next(name for name in ("n1", "n2") if name != node)
+    repair = "mitigate repair yes"
+    lines = (f"at 9 {repair}", f"at 10 detail {other}", f"at 11 {repair}", f"at 25 detail {node}", f"at 26 {repair}")
+    code, found = run_script(tmp_path, seed, *lines)
+    outcomes = [record["outcome"] for record in found["log"]["deeds"] if record["deed"]["verb"] == "set"]  # type: ignore[index]
+    assert (code, outcomes) == (0, ["wrong_repair", "repaired"]), found
+
+
 @pytest.mark.parametrize(
     ("kind", "lever"),
     [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")],
