@@ -52,6 +52,7 @@ To run the tests in a checkout: ./faultline test [--all] [ARGS]
 SECTIONS = {
     "Live cluster": {
         "live": "Start a cluster and its dashboard (the default command).",
+        "own": "Test your own distributed system, written in any language.",
         "attach": "Attach to a running lab.",
         "recover": "Rebuild a cluster from one surviving node's data.",
     },
