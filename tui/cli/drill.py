@@ -216,7 +216,11 @@ def command(
                 _run_text_drill(options, plan, actions, interactive=interactive)
     finally:  # a drill that was scored is reported even if saving it failed
         _report(sink, as_json=as_json, interactive=interactive)
-    return INTERRUPTED if interrupted else _exit_code(sink)
+    if interrupted:
+        return INTERRUPTED
+    if sink.latest is None and as_json:  # the trainee quit: print a document that `drills` accepts
+        print_result({"drills": []}, str, as_json=True)
+    return _exit_code(sink)
 
 
 def _normalize_name(name: str) -> str:
