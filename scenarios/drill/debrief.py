@@ -45,7 +45,6 @@ from scenarios.records.outcome import AlertFired, fault_name
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec
 
-NO_ALERT = "no alert fired"
 _DETAILS_SHOWN_MAX = 5
 _ASSESSMENT_TEXTS = {
     Assessment.HELPFUL: "helpful",
@@ -245,8 +244,11 @@ class ChangeGroup(NamedTuple):
         """Describe the effect: `10 orders charged twice (batch 3) → clean (batch 4)`."""
         if self.after is None:
             return "effect unknown: no requests ran after the change"
-        batches = [batch for batch in (self.before, self.after) if batch is not None]
-        return " → ".join(f"{meter.describe_batch(batch)} (batch {batch.number})" for batch in batches)
+        after = f"{meter.describe_batch(self.after)} (batch {self.after.number})"
+        if self.before is None:
+            return after
+        overlap = ", running at the time" if self.before.ended_s > self.records[0].effective_s else ""
+        return f"{meter.describe_batch(self.before)} (batch {self.before.number}{overlap}) → {after}"
 
 
 def group_changes(log: DrillLog) -> list[ChangeGroup]:
@@ -316,16 +318,6 @@ class PartExplanation(NamedTuple):
     reason: str
 
 
-def format_points(score: Score) -> str:
-    """Format the points earned and available for each part of the score, and the penalties."""
-    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{maximum}" for name, maximum in score.max_points.items()]
-    if score.penalties:
-        parts.append(f"penalties −{sum(penalty.points for penalty in score.penalties):g}")
-    elif score.hints:
-        parts.append(f"hints −{HINT_COST * score.hints}")
-    return " · ".join(parts)
-
-
 def explain_parts(drill: SavedDrill, spec: IncidentSpec) -> list[PartExplanation]:
     """Explain each part of the score: by its deductions if it has any, and otherwise by what the trainee did."""
     score = drill.score
@@ -369,7 +361,7 @@ def _describe_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
         if not score.recovered:
             return f"not recovered: needs {RECOVERY_BATCHES} consecutive clean batches"
         if not log.alerts:
-            return f"the service was healthy at the end, and {NO_ALERT}"
+            return "the service was healthy at the end, and no alert fired"
         return _format_time_and_target("mitigated", times.recover_s, recovery_target_s)
     if part == DIAGNOSIS_PART:
         if not score.is_diagnosis_correct:
@@ -405,7 +397,7 @@ def describe_impact(log: DrillLog, score: Score, drill: DrillSpec) -> str:
     impacted = impacted_batches(log)
     meter = ImpactMeter.for_drill(log, drill)
     text = meter.describe(impacted) if impacted else "none in the batches with a valid result"
-    if impacted and log.alerts:
+    if impacted and log.alerts and (score.recovered or log.rules == 1):  # rules 2 also count ongoing impact
         ack_target_s, recovery_target_s = _targets(log, drill)
         target = f"{ack_target_s if log.rules == 1 else recovery_target_s:.0f} s after the page"
         late = [batch for batch in preventable_batches(log, drill) if not batch.clean]

@@ -207,6 +207,20 @@ def command(
         result_file=sink.absolute_path,
         on_finished=sink.add,
     )
+    return _run_and_report(options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json)
+
+
+def _run_and_report(
+    options: DrillOptions,
+    plan: Plan,
+    actions: tuple[DrillAction, ...],
+    sink: ResultSink,
+    *,
+    interactive: bool,
+    lines: bool,
+    as_json: bool,
+) -> int:
+    """Run the drill in the console or as text, print its result and return the exit code."""
     try:
         with stdout_on_terminal() if interactive and as_json else nullcontext():
             if interactive and not lines and _supports_full_screen():

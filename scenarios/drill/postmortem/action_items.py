@@ -41,7 +41,7 @@ def list_follow_ups(facts: IncidentFacts) -> list[FollowUp]:
     items = [_resolve_item(facts, item, in_effect, changed) for item in recommended]
     covered = {setting for item in items for setting in item.settings}
     if facts.is_lab:
-        items.append(_lab_repair(facts))
+        items.insert(0, _lab_repair(facts))
     else:
         items += _responder_changes(facts, [setting for setting in changed if setting not in covered], in_effect)
         items += _missing_fix(facts, covered | in_effect)
@@ -130,7 +130,7 @@ def _resolve_item(facts: IncidentFacts, item: ActionItem, in_effect: set[str], c
 def _describe_missing(missing: list[str], changed: list[str]) -> str:
     names = {setting.partition("=")[0] for setting in missing}
     replaced = [setting for setting in changed if setting.partition("=")[0] in names]
-    return f"Requires {_join(missing)}{f' in place of {_join(replaced)}' if replaced else ''}."
+    return f"Still to set: {_join(missing)}{f' in place of {_join(replaced)}' if replaced else ''}."
 
 
 def _explain_harm(facts: IncidentFacts, setting: str, in_effect: set[str]) -> str:

@@ -130,7 +130,8 @@ def _summarize_impact(facts: IncidentFacts) -> str:
     if not facts.impacted:
         text = "No customer impact was measured."
     else:
-        text = f"The impact lasted {format_duration(facts.impact_duration_s)}: {facts.meter.describe(facts.impacted)}."
+        period = format_duration(facts.impact_duration_s)
+        text = f"Impact: {facts.meter.describe(facts.impacted)}, within a period of {period}."
     if facts.unmeasured:
         text += f" This excludes {format_count(len(facts.unmeasured), 'run')} without a valid result."
     return text
@@ -299,7 +300,7 @@ def _evidence(facts: IncidentFacts) -> Iterator[str]:
     if pins:
         yield _bullets(items)
     for batch in [batch for batch in facts.impacted if batch.truth.examples][:1]:
-        yield "Log lines that show the incident (batch:file:line):"
+        yield "The first log line of each symptom (batch:file:line):"
         yield _bullets(
             f"{markdown_code(f'{batch.number}:{example.file}:{example.number}')}: {escape_markdown(example.shows)}"
             for example in batch.truth.examples

@@ -1,0 +1,43 @@
+"""A person can run `drill --json > FILE`: the console uses the terminal, and the file receives only the result."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.terminal import Terminal
+
+pytestmark = [
+    pytest.mark.processes,
+    pytest.mark.terminal,
+    pytest.mark.slow,
+    pytest.mark.timeout(300),
+    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed: apt-get install tmux"),
+]
+
+
+@pytest.mark.parametrize("lines", [False, True], ids=["console", "lines"])
+def test_redirected_json_drill_is_interactive(lines: bool, runtime: Path) -> None:
+    stdout, out = runtime / "stdout.json", runtime / "out.json"
+    arguments = ["drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", "--batches", "6", "--json"]
+    arguments += ["--name", "Ann", "--out", str(out), *(["--lines"] if lines else [])]
+    with closing(Terminal(runtime, 120, 36)) as terminal:
+        terminal.start(*arguments, redirected=f"> {stdout}", XDG_STATE_HOME=str(runtime / "state"))
+        if lines:
+            terminal.until("batch 1:")
+        else:
+            terminal.until(r"batch \d of 6")
+            terminal.press(":")
+        terminal.type_line("note typed by a person")
+        if not lines:
+            terminal.until("DEBRIEF")
+            terminal.press("q")
+        terminal.wait_for_exit()
+    document = json.loads(stdout.read_text())
+    assert document == json.loads(out.read_text())
+    assert document["trainee"] == "Ann"
+    assert [record["deed"]["what"] for record in document["log"]["deeds"]] == ["typed by a person"]
