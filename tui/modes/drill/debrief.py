@@ -15,15 +15,17 @@ from scenarios.drill.debrief import (
     explain_parts,
     explain_penalties,
     explain_wrong_diagnosis,
+    group_changes,
     last_note,
     list_injected_faults,
-    measure_effects,
 )
 from scenarios.drill.effects import Effects
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
+from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
+from scenarios.drill.postmortem.facts import IncidentFacts
 from scenarios.drill.trends import batch_state
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import (
@@ -60,16 +62,6 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
     """
     log = drill.log
     score = drill.score
-    descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
-    mitigations = tuple(
-        Mitigation(
-            ", ".join(effect.settings),
-            descriptions.get(effect.settings[0].partition("=")[0], "") if len(effect.settings) == 1 else "",
-            effect.description,
-            effect.helped,
-        )
-        for effect in measure_effects(log)
-    )
     return Debrief(
         slug=spec.slug,
         title=spec.scenario.title,
@@ -86,10 +78,9 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         ruled_out_by=explain_wrong_diagnosis(spec, score.diagnosis_id),
         evidence=describe_evidence(log),
         key_signal=" ".join(spec.drill.key_evidence.split()),
-        mitigations=mitigations,
+        mitigations=_mitigations(drill, spec),
         lesson=" ".join(spec.drill.lesson.split()),
-        remediation=_remediation(log, spec),
-        action_items=tuple(item.text for item in spec.drill.action_items) or spec.drill.fixing_actions,
+        action_items=_action_items(IncidentFacts(drill, spec)),
         setting_effects=_effects_of_single_settings(log, measured),
         unmitigated_violations=measured.unmitigated.violations if measured is not None else 0,
         minimal_fix=measured.minimal_fix if measured is not None else (),
@@ -121,13 +112,24 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
     )
 
 
-def _remediation(log: DrillLog, spec: IncidentSpec) -> str:
-    """Describe the customer impact that remains to be made good, or return "" if there is none."""
-    meter = ImpactMeter.for_drill(log, spec.drill)
-    count = meter.count(log.valid_affected)
-    if not count or spec.slug == LAB:
-        return ""
-    return f"still needed: {meter.format(count)}; changing a setting does not undo past impact"
+def _mitigations(drill: SavedDrill, spec: IncidentSpec) -> tuple[Mitigation, ...]:
+    """List the trainee's changes with their observed effect. Changes that applied to the same batch form one entry."""
+    meter = ImpactMeter.for_drill(drill.log, spec.drill)
+    descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
+    mitigations = []
+    for group in group_changes(drill.log):
+        first, *others = group.effect.settings
+        description = "" if others else descriptions.get(first.partition("=")[0], "")
+        mitigations.append(
+            Mitigation(", ".join(group.effect.settings), description, group.describe(meter), group.effect.helped)
+        )
+    return tuple(mitigations)
+
+
+def _action_items(facts: IncidentFacts) -> tuple[str, ...]:
+    """List the post-mortem's action items, each with its status."""
+    tracked = (f"{'Done' if item.done else 'Open'}: {item.text}" for item in list_follow_ups(facts))
+    return (*tracked, *list_untracked_remedies(facts))
 
 
 def _detail(drill: SavedDrill) -> DebriefedDetail | None:

@@ -12,7 +12,8 @@ from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
 
 if TYPE_CHECKING:
-    from tui.modes.drill.controller import Drill, DrillController
+    from tui.modes.drill.console_context import Drill
+    from tui.modes.drill.controller import DrillController
 
 
 class DrillMode(Mode["DrillController"]):

@@ -107,7 +107,7 @@ class Mitigation(msgspec.Struct, frozen=True):
     """A setting that the trainee changed.
 
     Attributes:
-        result: The result, such as "7 → 0 violations".
+        result: The result, such as "7 violations (batch 3) → clean (batch 4)".
         helped: True if the change reduced customer impact, and False if it made things worse. None if it made no
             difference or its effect is unknown.
     """
@@ -149,7 +149,6 @@ class Debrief(msgspec.Struct, frozen=True):
         ruled_out_by: The evidence against the submitted diagnosis.
         key_signal: The observation that identifies the root cause.
         evidence: A description of what the trainee pinned, and of what shows the root cause.
-        remediation: Outstanding customer remediation.
         action_items: The action items for the post-mortem.
         setting_effects: The measured effect of each setting on its own.
         unmitigated_violations: The measured violation count without any mitigation.
@@ -183,7 +182,6 @@ class Debrief(msgspec.Struct, frozen=True):
     evidence: str
     mitigations: tuple[Mitigation, ...]
     lesson: str
-    remediation: str
     action_items: tuple[str, ...]
     setting_effects: tuple[SettingEffect, ...] = ()
     unmitigated_violations: int = 0

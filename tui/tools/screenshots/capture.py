@@ -16,7 +16,7 @@ from cluster.telemetry.view import ClusterView
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.debugger.controller import COMMAND_TASK, DebuggedRun
 from tui.modes.debugger.mode import DebuggerMode
-from tui.modes.drill.controller import Drill
+from tui.modes.drill.console_context import Drill
 from tui.modes.drill.mode import DrillMode
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView

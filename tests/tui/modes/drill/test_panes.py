@@ -431,7 +431,7 @@ SENTENCES = [
     (INVESTIGATING, "press e to pin"),
     (replace(INVESTIGATING, now_s=120.0), "press h for a hint"),
     (replace(INVESTIGATING, update_age_s=150.0), "Press u to post another"),
-    (replace(INVESTIGATING, pins=MITIGATED.pins), "Press d to diagnose"),
+    (replace(INVESTIGATING, pins=MITIGATED.pins), "press d to diagnose"),
     (replace(DIAGNOSED, detail=""), "press d, then t"),
     (DIAGNOSED, "Press m to mitigate"),
     (MITIGATED, "Wait for the next batch"),

@@ -145,7 +145,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     if view.diagnosis:
         return f"Press m to mitigate. Make the smallest change that removes the root cause. {_reminder(view)}", "text"
     if len(view.pins) >= PINS_MIN:
-        text = "Press d to diagnose the root cause (you can change it later)."
+        text = "Check CHANGES and PROCESSES too (tab), then press d to diagnose the root cause."
     elif is_focused(ui, "log") and view.pins:
         text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search all batches."
     elif is_focused(ui, "log"):

@@ -8,7 +8,6 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from itertools import chain
-from textwrap import wrap
 
 from scenarios.drill.actions import LineId
 from scenarios.drill.observations import BatchObservation, LogEntry
@@ -122,7 +121,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     for index in nearby:
         lead = _lead(view, ui, shown[index], origin_cells, marked=index == marked)
         indent = width_of(lead) if is_aligned else NARROW_INDENT_CELLS
-        blocks.append(_wrap_message(lead, shown[index], indent, width, marked=index == marked))
+        block = _wrap_message(lead, shown[index], indent, width, marked=index == marked)
+        blocks.append(
+            block if len(block) <= height else [*block[: height - 1], ((" … y copies the whole line", "dim"),)]
+        )
     visible = visible_blocks(blocks, selected - nearby.start, height)
     return fit([*chain(*(blocks[i] for i in visible))], width, height, ascii=ui.ascii)
 
@@ -146,19 +148,27 @@ def _wrap_message(lead: Row, entry: LogEntry, indent: int, width: int, *, marked
     message = entry.line.message
     first_field = _FIRST_FIELD.search(message)
     assert first_field is not None, "the pattern matches at the end of any text"
-    first, *more = wrap(
-        message,
-        max(width, width_of(lead) + 1),
-        initial_indent=" " * width_of(lead),
-        subsequent_indent=" " * indent,
-        break_on_hyphens=False,
-    ) or [""]
-    text = first[width_of(lead) :]
+    text, *more = _wrap_fields(message, width - width_of(lead), width - indent)
     name_end = first_field.start()
     return [
         (*lead, (text[:name_end], f"title{highlight}"), (text[name_end:], f"text{highlight}")),
-        *(((" " * indent, ""), (row[indent:], f"text{highlight}")) for row in more),
+        *(((" " * indent, ""), (row, f"text{highlight}")) for row in more),
     ]
+
+
+def _wrap_fields(message: str, first_cells: int, cells: int) -> list[str]:
+    """Wrap at spaces, with `first_cells` for the first row. Only a field that is longer than a whole row is split."""
+    cells = max(1, cells)
+    lines = [""]
+    for word in message.split():
+        for start in range(0, len(word), cells):
+            piece = word[start : start + cells]
+            joined = f"{lines[-1]} {piece}".lstrip()
+            if len(joined) <= (first_cells if len(lines) == 1 else cells):
+                lines[-1] = joined
+            else:
+                lines.append(piece)
+    return lines
 
 
 def _clock(at_s: float) -> str:

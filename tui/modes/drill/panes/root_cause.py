@@ -41,7 +41,6 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         ("Evidence      ", debrief.evidence, "text"),
         ("Lesson        ", debrief.lesson, "title"),
     ]
-    parts += [("Remediation   ", debrief.remediation, "warn")] if debrief.remediation else []
     parts += [
         ("Action items  " if not i else "              ", action, "text")
         for i, action in enumerate(debrief.action_items)

@@ -1,0 +1,83 @@
+"""What the drill's input handlers share: the drill, its view, the UI state and the submission of commands."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from msgspec.structs import replace
+
+from cluster.core.errors import UsageError
+from scenarios.drill.actions import Verb, command_name
+from scenarios.drill.queries import split_command
+from tui.modes.drill.state import DrillState
+from tui.modes.drill.view import (
+    PANES,
+    DrillView,
+)
+from tui.shell import reducer as r
+from tui.shell.controller import Context
+
+# The toast after an action. "{}" stands for its argument.
+_CONFIRMATIONS: dict[str, str] = {
+    Verb.DIAGNOSE: "diagnosis submitted",
+    Verb.DETAIL: "detail saved",
+    Verb.UPDATE: "status update posted",
+    Verb.PIN: "pinned {}",
+    Verb.UNPIN: "unpinned {}",
+}
+
+
+class Drill(Protocol):
+    """The drill that the controller drives. `tui.modes.drill.run.DrillRun` implements and documents the methods."""
+
+    view: DrillView
+    on_change: Callable[[DrillView], None]  # called after every change of `view`
+
+    async def run(self) -> None: ...
+    async def load_batch(self, batch: int) -> None: ...
+    async def search(self, phrase: str) -> None: ...
+    def execute(self, line: str) -> str: ...
+    def complete(self, text: str) -> tuple[str, ...]: ...
+    def explain(self, text: str) -> tuple[str, ...]: ...
+    def write_post_mortem(self) -> str: ...
+
+
+class ConsoleContext:
+    """Gives access to the store, the dashboard and the drill."""
+
+    def __init__(self, context: Context, drill: Drill) -> None:
+        self.store = context.store
+        self.dashboard = context.dashboard
+        self.drill = drill
+
+    @property
+    def state(self) -> DrillState:
+        return self.store.ui.of(DrillState)
+
+    @property
+    def view(self) -> DrillView:
+        return self.store.get(DrillView)
+
+    def update_state(self, **fields: object) -> None:
+        self.store.dispatch(r.StateChanged(replace(self.state, **fields)))
+
+    def execute(self, line: str) -> bool:
+        """Submit a command and show its result. Return whether it was accepted."""
+        try:
+            effect = self.drill.execute(line)
+        except UsageError as error:
+            self.dashboard.show_toast(str(error), bad=True)
+            return False
+        verb, argument = split_command(line)
+        if verb == Verb.HINT:
+            self.dashboard.show_toast(f"hint shown in the ALERTS pane (−{self.view.hint_cost} points)")
+        elif verb in _CONFIRMATIONS:
+            self.dashboard.show_toast(_CONFIRMATIONS[verb].format(argument))
+        elif effect:
+            self.dashboard.show_toast(f"{' '.join(filter(None, (command_name(verb), argument)))}: {effect}")
+        return True
+
+    def focus(self, pane: int) -> None:
+        """Focus the console's pane with this 1-based number."""
+        self.store.dispatch(r.PaneChosen(len(PANES), to=pane))

@@ -1,0 +1,149 @@
+"""Handles the keys of the console's dialogs and of its prompts for free text."""
+
+from __future__ import annotations
+
+from scenarios.drill.actions import LineId
+from scenarios.drill.overview import SEVERITIES
+from tui.modes.drill.console_context import ConsoleContext
+from tui.modes.drill.log_controls import LogControls
+from tui.modes.drill.panes.dialog import LETTERS
+from tui.modes.drill.state import Dialog
+from tui.shell import reducer as r
+from tui.state import Prompt, hints
+
+RESOLVE_SUMMARY_HINT = "State the root cause and evidence. Press enter to resolve or esc to go back."
+SUMMARY_HINT = "Summarize the incident in one sentence. Press enter to save or esc to cancel."
+UPDATE_HINT = "State the impact and what you are doing about it. Press enter to post or esc to cancel."
+DETAIL_HINT = "Type the name that the logs or changes show. Press enter to save, or esc to answer later."
+
+
+class DialogControls:
+    """Opens dialogs and prompts, and submits what the trainee selects or types in them."""
+
+    def __init__(self, console: ConsoleContext, log_controls: LogControls) -> None:
+        self._console = console
+        self._store = console.store
+        self._dashboard = console.dashboard
+        self._log = log_controls
+
+    def open_dialog(self, dialog: Dialog) -> None:
+        """Open a dialog, and remember the focused pane so that closing the dialog can restore it."""
+        view = self._console.view
+        pane = self._store.ui.pane
+        if dialog in ("hint", "resolve", "severity") and not self._require_page():
+            return
+        index = {"diagnose": view.diagnosis_index or 0, "severity": (view.severity or 1) - 1}.get(dialog, 0)
+        self._store.dispatch(r.PaneChosen(1, to=1))
+        self._console.update_state(dialog=dialog, previous_pane=pane)
+        self.select_option(index)
+
+    def _require_page(self) -> bool:
+        """Return whether the trainee has been paged, and show a notice if not."""
+        if not self._console.view.pages:
+            self._dashboard.show_toast("you have not been paged yet")
+        return bool(self._console.view.pages)
+
+    def select_option(self, index: int) -> None:
+        """Select a line of the open dialog. For a setting, preselect its current value."""
+        view = self._console.view
+        dialog = self._console.state.dialog
+        count = {
+            "diagnose": len(view.root_causes),
+            "mitigate": len(view.settings),
+            "severity": len(SEVERITIES),
+            "service": 1 + len(view.service.components),
+            "pins": len(view.pins),
+        }.get(dialog, 1)
+        index = min(max(0, index), max(0, count - 1))
+        self._console.update_state(
+            dialog_index=index,
+            dialog_value=view.settings[index].current if dialog == "mitigate" and view.settings else "",
+        )
+
+    def cycle_value(self, by: int) -> None:
+        settings = self._console.view.settings
+        if self._console.state.dialog == "mitigate" and settings:
+            values = settings[self._console.state.dialog_index].values
+            index = values.index(self._console.state.dialog_value) if self._console.state.dialog_value in values else 0
+            self._console.update_state(dialog_value=values[(index + by) % len(values)])
+
+    def submit_dialog(self, *, stay: bool = False) -> None:
+        """Submit the dialog's selection, and close the dialog unless `stay` is set."""
+        view = self._console.view
+        state = self._console.state
+        match state.dialog:
+            case "diagnose" if view.root_causes:
+                line = f"diagnose {LETTERS[state.dialog_index]}"
+            case "mitigate" if view.settings:
+                setting = view.settings[state.dialog_index]
+                if state.dialog_value == setting.current:
+                    self._dashboard.show_toast(
+                        f"{setting.name} is already {setting.current}; select another value with ← →"
+                    )
+                    return
+                line = f"mitigate {setting.name} {state.dialog_value}"
+            case "severity":
+                line = f"severity {state.dialog_index + 1}"
+            case "service" | "pins":
+                line_id = LineId.parse(self._selected_pin()) if state.dialog == "pins" else None
+                self.close_dialog()
+                if line_id is not None:
+                    self._log.show_line(line_id)
+                return
+            case "resolve" if not view.summary:
+                self._store.dispatch(
+                    r.PromptOpened(Prompt("resolve-summary:", "Summary:", "", hints(RESOLVE_SUMMARY_HINT)))
+                )
+                return
+            case _:
+                line = state.dialog  # the hint and resolve dialogs are named after their commands
+        if self._console.execute(line) and not stay:
+            self.close_dialog()
+            if state.dialog == "diagnose" and view.detail_question and not view.detail:
+                self.prompt_for_detail()
+
+    def _selected_pin(self) -> str:
+        """Return the pin that is selected in the list of pins, or "" if there are none."""
+        targets = list(self._console.view.pins)
+        return targets[min(self._console.state.dialog_index, len(targets) - 1)] if targets else ""
+
+    def unpin_selected(self) -> None:
+        if self._console.state.dialog == "pins" and (target := self._selected_pin()):
+            self._console.execute(f"unpin {target}")
+            self.select_option(self._console.state.dialog_index)
+
+    def close_dialog(self) -> None:
+        pane = self._console.state.previous_pane
+        self._console.update_state(dialog="")
+        self._store.dispatch(r.PaneChosen(1, to=pane))
+
+    def prompt_for_summary(self) -> None:
+        summary = self._console.view.summary
+        self._store.dispatch(r.PromptOpened(Prompt("summary:", "Summary:", summary, hints(SUMMARY_HINT))))
+
+    def prompt_for_update(self) -> None:
+        if self._require_page():
+            self._store.dispatch(r.PromptOpened(Prompt("update:", "Status update:", "", hints(UPDATE_HINT))))
+
+    def prompt_for_detail(self) -> None:
+        view = self._console.view
+        if not view.detail_question:
+            self._dashboard.show_toast("this drill asks for no detail")
+            return
+        preview = hints(view.detail_question, DETAIL_HINT)
+        self._store.dispatch(r.PromptOpened(Prompt("detail:", "Detail:", view.detail, preview)))
+
+    def on_text_key(self, command: str, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key in a prompt for free text. Enter submits the text as the argument of `command`."""
+        if key != "enter":
+            self._store.dispatch(r.PromptKeyTyped(key, character))
+            return
+        self._store.dispatch(r.PromptClosed())
+        if prompt.value.strip():
+            self._console.execute(f"{command} {prompt.value.strip()}")
+
+    def on_resolve_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
+        """Handle a key in the summary prompt that precedes resolving. An empty summary also resolves."""
+        self.on_text_key("note", prompt, key, character)
+        if key == "enter" and self._console.execute("resolve"):
+            self.close_dialog()

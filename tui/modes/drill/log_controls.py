@@ -1,0 +1,113 @@
+"""Handles the keys of the console's log: choosing a batch, filtering, searching and pinning."""
+
+from __future__ import annotations
+
+from scenarios.drill.actions import LineId
+from tui.modes.drill.console_context import ConsoleContext
+from tui.modes.drill.panes import log
+from tui.modes.drill.panes.rendering import is_searching_all_batches
+from tui.modes.drill.view import (
+    LOG_PANE,
+)
+from tui.shell import reducer as r
+from tui.state import Prompt, hints
+
+SEARCH_HINT = "Search all batches, for example for an order ID or for WARN. Press enter to apply or esc to cancel."
+
+
+class LogControls:
+    """Changes what the LOG pane shows, and starts the background reads that it needs."""
+
+    def __init__(self, console: ConsoleContext) -> None:
+        self._console = console
+        self._store = console.store
+        self._dashboard = console.dashboard
+        self._drill = console.drill
+        self._requested_search = ("", 0)  # the last search text, and how many batches had completed
+
+    def request_search(self) -> None:
+        """Search the completed batches in the background if the search text has changed or a batch has completed."""
+        ui = self._store.ui
+        wanted = ui.filter if is_searching_all_batches(ui) else "", len(self._console.view.completed_batches)
+        is_new = wanted != self._requested_search
+        self._requested_search = wanted
+        if is_new and wanted[0]:
+            self._dashboard.run_in_background(self._drill.search(ui.filter), "search")
+
+    def keep_current_batch(self) -> None:
+        """Keep showing the current batch when the next one starts, until the user presses escape."""
+        batch = self._console.view.shown_batch(self._console.state.batch)
+        if batch is not None:
+            self._console.update_state(batch=batch.number)
+
+    def show_other_batch(self, by: int) -> None:
+        """Show the previous or next batch, and load its log. A search is narrowed to that batch."""
+        numbers = [*dict.fromkeys(batch.number for batch in self._console.view.batches)]
+        shown = self._console.view.shown_batch(self._console.state.batch)
+        if shown is None:
+            return
+        index = min(max(0, numbers.index(shown.number) + by), len(numbers) - 1)
+        newest = index == len(numbers) - 1
+        self._console.update_state(
+            batch=0 if newest and by > 0 else numbers[index], selected_line="", searches_all_batches=False
+        )
+        if not newest:
+            self._dashboard.run_in_background(self._drill.load_batch(numbers[index]), "read")
+
+    def show_log(self, text: str = "", process: str = "", *, all_batches: bool = False) -> None:
+        self._console.focus(LOG_PANE)
+        self._console.update_state(process_filter=process, selected_line="", searches_all_batches=all_batches)
+        self._store.dispatch(r.FilterChanged(text))
+
+    def show_line(self, line_id: LineId, text: str = "") -> None:
+        """Select a line in its batch's log, filtered by `text`."""
+        self.show_log(text)
+        self._show_batch(line_id.batch)
+        self._console.update_state(selected_line=str(line_id))
+
+    def _show_batch(self, number: int) -> None:
+        self._console.update_state(batch=number)
+        batch = self._console.view.shown_batch(number)
+        if batch is not None and not batch.observation.lines:
+            self._dashboard.run_in_background(self._drill.load_batch(number), "read")
+
+    def follow_event(self, name: str) -> None:
+        """Show an event's log lines. If the displayed batch has none, switch to the newest batch that has."""
+        view = self._console.view
+        self.show_log(name)
+        candidates = (view.shown_batch(self._console.state.batch), *reversed(view.batches))
+        with_event = (batch for batch in candidates if batch is not None and name in batch.observation.counts)
+        if (batch := next(with_event, None)) is not None:
+            self._show_batch(batch.number)
+
+    def follow_id(self) -> None:
+        """Filter the selected line's batch by an ID in that line, and keep the line selected."""
+        entry = log.selected_entry(self._console.view, self._store.ui)
+        if entry is None:
+            self._dashboard.show_toast("no log line selected", bad=True)
+        elif name := log.followable_id(self._console.view, self._store.ui):
+            self.show_line(LineId(entry.batch, entry.line.file, entry.line.number), name)
+        else:
+            self._dashboard.show_toast("no other process logged an ID from this line")
+
+    def search(self) -> None:
+        text = self._store.ui.filter if self._console.state.searches_all_batches else ""
+        self.show_log(text, all_batches=True)
+        self._store.dispatch(r.PromptOpened(Prompt("/", "/", text, hints(SEARCH_HINT))))
+
+    def pin(self) -> None:
+        """Pin or unpin the selected log line. If the log is not focused, only focus it."""
+        entry = log.selected_entry(self._console.view, self._store.ui)
+        if self._store.ui.pane != LOG_PANE:
+            self._console.focus(LOG_PANE)
+            self._dashboard.show_toast("select a log line with ↑ ↓, then press e to pin it")
+        elif entry is None:
+            self._dashboard.show_toast("no log line selected", bad=True)
+        else:
+            # Stop following new lines, so that pressing the key again acts on the same line.
+            if not is_searching_all_batches(self._store.ui):
+                self.keep_current_batch()
+            self._console.update_state(selected_line=entry.reference)
+            self._console.execute(
+                f"{'unpin' if entry.reference in self._console.view.pins else 'pin'} {entry.reference}"
+            )
