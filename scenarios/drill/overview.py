@@ -9,8 +9,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from scenarios.drill.lab.faults import LAB
-from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
+from scenarios.drill.lab.faults import LAB, describe_cluster
 from scenarios.drill.observations import BatchObservation
 from scenarios.spec.drill import Component, ServiceOverview
 from scenarios.spec.model import IncidentSpec
@@ -26,7 +25,7 @@ def describe_service(spec: IncidentSpec, observations: Iterable[BatchObservation
     """Return the overview of the processes in `observations`. Those that the spec does not describe are listed last."""
     running = tuple(dict.fromkeys(process.name for batch in observations for process in batch.processes))
     if spec.slug == LAB:
-        return _describe_lab(running)
+        return describe_cluster(running)
     service = spec.drill.service or ServiceOverview(name="Service")
     deployed = {
         component.name: component
@@ -45,17 +44,6 @@ def describe_service(spec: IncidentSpec, observations: Iterable[BatchObservation
     if others := tuple(name for name in running if name not in described):
         components.append(Component(name="other" if components else "processes", processes=others))
     return replace(service, components=tuple(components))
-
-
-def _describe_lab(nodes: tuple[str, ...]) -> ServiceOverview:
-    return ServiceOverview(
-        name="Key-value store",
-        summary="The nodes replicate every write with Raft. A write commits once a majority has stored it on disk.",
-        components=(
-            Component(name=CLIENTS, processes=(), role="send reads and writes to the leader", calls=(NODE_SERVICE,)),
-            Component(name=NODE_SERVICE, processes=nodes, role="a leader and its followers, which exchange heartbeats"),
-        ),
-    )
 
 
 def describe_component(component: Component) -> str:

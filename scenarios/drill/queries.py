@@ -19,6 +19,7 @@ from scenarios.spec.model import SettingSpec
 LINES_MAX = 20
 BATCH_COLUMNS_MAX = 4
 _COLUMN_CHARS = 9
+_TABLE_CHARS = 73  # 80 columns without the indent and the mark after a row
 HELP = f"""\
 Investigate (ps and log use the last completed batch of requests):
   status                  show the latest request results and page status
@@ -82,7 +83,11 @@ def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[s
     """Tabulate the signals and the event counts whose name contains `phrase`, for the baseline and recent batches."""
     if not any(batch.observation.counts for batch in batches):
         return ["  no metrics yet"]
-    recent = range(max(0, len(batches) - BATCH_COLUMNS_MAX), len(batches))
+    signals = signal_trends(batches)
+    events = event_trends(batches)
+    names = [*(trend.name for trend in signals), *(event.name for event in events)]
+    columns = min(BATCH_COLUMNS_MAX, max(2, (_TABLE_CHARS - max(map(len, names))) // _COLUMN_CHARS - 1))
+    recent = range(max(0, len(batches) - columns), len(batches))
     completed = [index for index in recent if batches[index].state != BatchState.RUNNING]
     headings = [f"batch {batches[index].number}" if index in completed else "so far" for index in recent]
     table: list[tuple[str, list[str], float]] = [
@@ -91,11 +96,11 @@ def format_metrics(batches: Sequence[ObservedBatch], phrase: str = "") -> list[s
             [format_measurement(value, trend.unit) for value in (trend.baseline, *map(trend.value, recent))],
             trend.directions[-1] or (trend.directions[completed[-1]] if completed else 0),
         )
-        for trend in signal_trends(batches)
+        for trend in signals
     ]
     table += [
         (event.name, [format_measurement(event.baseline), *map(str, event.counts[recent.start :])], event.deviation)
-        for event in event_trends(batches)
+        for event in events
     ]
     found = [row for row in table if phrase.lower() in row[0].lower()]
     if not found:

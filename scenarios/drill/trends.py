@@ -116,23 +116,26 @@ def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
         in_baseline = (observation.signal(name) for observation in baseline)
         normal = [signal.value for signal in in_baseline if signal is not None and signal.value is not None]
         signals = tuple(batch.observation.signal(name) for batch in batches)
-        directions = tuple(
-            _direction(signal, normal, is_running=batch.state == BatchState.RUNNING)
-            for signal, batch in zip(signals, batches, strict=True)
-        )
-        trends.append(SignalTrend(name, unit, signals, directions, fmean(normal) if normal else None))
+        directions: list[int] = []
+        for signal, batch in zip(signals, batches, strict=True):
+            direction = _direction(signal, normal)
+            # In a running batch, totals are incomplete and traffic comes in bursts. A low value or high traffic is
+            # therefore marked only if the previous batch had it too.
+            is_provisional = batch.state == BatchState.RUNNING and (direction < 0 or name == TRAFFIC)
+            directions.append(0 if is_provisional and directions[-1:] != [direction] else direction)
+        trends.append(SignalTrend(name, unit, signals, tuple(directions), fmean(normal) if normal else None))
     return trends
 
 
-def _direction(signal: Signal | None, normal: Sequence[float], *, is_running: bool) -> int:
-    """Compare a value with the normal range. In a running batch, totals are incomplete and traffic comes in bursts."""
+def _direction(signal: Signal | None, normal: Sequence[float]) -> int:
+    """Return 1 if a signal is above the range of its `normal` values, -1 if it is below, and otherwise 0."""
     if signal is None or signal.value is None or len(normal) < BASELINE_BATCHES_MIN:
         return 0
     share, constant = _TOLERANCES.get(signal.name, _BUSINESS_TOLERANCE)
     margin = max(normal) - min(normal) + share * abs(fmean(normal)) + constant
     if signal.value > max(normal) + margin:
-        return 0 if is_running and signal.name == TRAFFIC else 1
-    return -1 if signal.value < min(normal) - margin and not is_running else 0
+        return 1
+    return -1 if signal.value < min(normal) - margin else 0
 
 
 def format_measurement(value: float | None, unit: str = "") -> str:

@@ -108,6 +108,12 @@ def test_incomplete_total_is_not_below_the_baseline(state: BatchState, value: in
     assert signal_trends(batches)[0].directions == (0, 0, direction)
 
 
+def test_running_batch_stays_below_the_baseline_after_a_low_batch() -> None:
+    history = ((BatchState.CLEAN, 40), (BatchState.CLEAN, 40), (BatchState.IMPACTED, 6), (BatchState.RUNNING, 7))
+    batches = [ObservedBatch(1, kind, BatchObservation(signals=(Signal(TRAFFIC, "", n),))) for kind, n in history]
+    assert signal_trends(batches)[0].directions == (0, 0, -1, -1)
+
+
 def test_alert_follows_its_value_and_clears_after_a_whole_batch() -> None:
     pages: list[AlertFired] = []
     monitor = AlertMonitor(SPEC, 1.0, pages.append)

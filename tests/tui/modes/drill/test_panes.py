@@ -158,6 +158,20 @@ def test_charts_of_a_long_drill_fit() -> None:
         assert "…" not in pane_text("batch_metrics", view, size=(width, 11))
 
 
+@pytest.mark.parametrize("width", [68, 78])
+def test_business_metric_of_every_incident_is_named_in_full(width: int) -> None:
+    titles = [
+        spec.drill.service.metric.title for spec in load_specs() if spec.drill.service and spec.drill.service.metric
+    ]
+    assert titles
+    for title in titles:
+        observation = BatchObservation(signals=(Signal(title, "", 1_800_000, (1.0,)),))
+        view = replace(QUIET, batches=(Batch(1, BatchState.CLEAN, observation=observation),))
+        text = pane_text("batch_metrics", view, size=(width, 10))
+        assert title in text
+        assert "1800000 1800000" in text
+
+
 def test_pinned_lines_are_marked() -> None:
     ui = with_fields(CONSOLE, DrillState(batch=3), filter="lock lost")
     marked = [row for row in log.rows(MITIGATED, ui, 118, 20) if "★" in joined_text([row])]

@@ -16,7 +16,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     hints = [_hint(entry, width) for entry in reversed(view.hints)]
     if view.pages:
         alerts = sorted(view.alerts, key=lambda alert: not alert.is_firing)
-        body = [*chain(*(_alert_rows(view, alert, width) for alert in alerts)), _page_row(view)]
+        blocks = [_alert_rows(view, alert, width) for alert in alerts]
+        if sum(map(len, blocks)) >= height:  # make room by leaving out the former values of cleared alerts
+            blocks = [block if alert.is_firing else block[:1] for alert, block in zip(alerts, blocks, strict=True)]
+        body = [*chain(*blocks), _page_row(view)]
     elif view.objective:
         body = [
             *wrap_to_rows(f"{view.objective}.", width - 2, "text", " Service objective: "),

@@ -17,7 +17,7 @@ from tui.modes.drill.panes.rendering import deviation_arrow
 from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
-from tui.widgets.drawing.spans import clip, pad
+from tui.widgets.drawing.spans import pad
 
 VALUE_CELLS = 10
 CHART_CELLS_MIN = 16
@@ -42,7 +42,8 @@ class _Column(NamedTuple):
 def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, height: int, *, ascii: bool) -> list[Row]:
     """Render a heading with the batch numbers, and a chart of `height` rows for each trend."""
     room = width - _LEAD_CELLS - 2 * VALUE_CELLS - 2
-    name_cells = max(1, min(max(len(trend.name) for trend in trends), room - CHART_CELLS_MIN))
+    fitting = (len(trend.name) for trend in trends if len(trend.name) <= room - CHART_CELLS_MIN)
+    name_cells = max((len("batch"), *fitting))
     chart_start = _LEAD_CELLS + name_cells + 1
     chart_cells = max(1, room - name_cells)
     count = len(view.batches)
@@ -55,7 +56,11 @@ def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, heigh
         *upper, bottom = _draw(_columns(trend, axis), trend.baseline, chart_cells, height, ascii=ascii)
         style = "warn" if trend.directions[latest] else "text"
         row: list[Span] = [(" ", ""), deviation_arrow(trend.directions[latest])]
-        row += clip(((trend.name, style),), name_cells)
+        if len(trend.name) > name_cells:  # a long name has a row of its own
+            lines.append((*row, (trend.name, style)))
+            row = []
+        else:
+            row.append((trend.name, style))
         pad(row, chart_start)
         row += bottom
         row.append((f"{format_measurement(trend.value(latest), trend.unit):>{VALUE_CELLS}}", style))

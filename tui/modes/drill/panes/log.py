@@ -28,18 +28,43 @@ _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
+class _Matches:
+    """Remembers the last result of filtering, which several panes need in every frame and on every key."""
+
+    def __init__(self) -> None:
+        self._view: DrillView | None = None
+        self._filters: tuple[object, ...] = ()
+        self._result = SearchResult()
+
+    def get(self, view: DrillView, ui: UiState) -> SearchResult:
+        state = ui.of(DrillState)
+        filters = ui.filter, state.searches_all_batches, state.batch, state.process_filter
+        if view is not self._view or filters != self._filters:
+            self._view, self._filters = view, filters
+            self._result = _search_all(view, ui.filter) if is_searching_all_batches(ui) else _filter_batch(view, ui)
+        return self._result
+
+
+matches = _Matches().get
+
+
 def entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
     """Return the log lines that match the filters."""
-    if is_searching_all_batches(ui):
-        return search_result(view, ui).entries
+    return matches(view, ui).entries
+
+
+def _filter_batch(view: DrillView, ui: UiState) -> SearchResult:
     state = ui.of(DrillState)
     batch = view.shown_batch(state.batch)
-    return batch.observation.entries(batch.number, ui.filter, state.process_filter) if batch is not None else ()
+    if batch is None:
+        return SearchResult(ui.filter)
+    found = batch.observation.entries(batch.number, ui.filter, state.process_filter)
+    return SearchResult(ui.filter, found, {batch.number: len(found)})
 
 
-def search_result(view: DrillView, ui: UiState) -> SearchResult:
+def _search_all(view: DrillView, phrase: str) -> SearchResult:
     """Combine the background search with the matches in the newest batches, which it does not cover yet."""
-    result = view.search if view.search.phrase == ui.filter else SearchResult(ui.filter)
+    result = view.search if view.search.phrase == phrase else SearchResult(phrase)
     for batch in view.batches[-2:]:
         if batch.observation.lines and (batch.state == BatchState.RUNNING or batch.number not in result.counts):
             result = result.with_batch(batch.number, batch.observation)

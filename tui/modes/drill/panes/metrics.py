@@ -74,5 +74,10 @@ def _row(metric: EventTrend, first: int, name_cells: int, *, marked: bool) -> li
     spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), deviation_arrow(metric.deviation), name]
     for index, count in enumerate(metric.counts[first:]):
         pad(spans, name_cells + index * COLUMN_CELLS - 1)
-        spans.append((f"{count:>4}" if count else "   ·", "text" if count else "faint"))
+        spans.append((f"{_format_count(count):>4}", "text" if count else "faint"))
     return spans
+
+
+def _format_count(count: int) -> str:
+    """Format a count in at most four cells, such as `9999` or `25k`. Zero is a dot."""
+    return f"{round(count / 1_000)}k" if count > 9_999 else str(count or "·")

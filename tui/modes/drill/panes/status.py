@@ -53,6 +53,6 @@ def _describe_search(view: DrillView, ui: UiState) -> str:
     """Count the matches of a search across all batches, and say if the log shows only the newest of them."""
     if log.is_search_pending(view, ui):
         return "searching…"
-    result = log.search_result(view, ui)
+    result = log.matches(view, ui)
     total = sum(result.counts.values())
     return count(total, "line") if total == len(result.entries) else f"last {len(result.entries)} of {total} lines"
