@@ -81,7 +81,13 @@ def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
         raise UsageError(f"'{BY_SPELLING[name].name}' needs the built-in nodes, and is not available for your own")
     if name == "dup" and (not arguments or own.is_message_id(arguments[0])):
         return own.DUPLICATE
+    if name == BY_SPELLING["delay"].verb and arguments and (own.is_message_id(arguments[0]) or _is_duration(arguments)):
+        return own.BY_SPELLING["late"]  # `delay` with a target is the link fault
     return own.BY_SPELLING.get(name)
+
+
+def _is_duration(arguments: list[Word]) -> bool:
+    return len(arguments) == 1 and read_duration(arguments[0].text) is not None
 
 
 def _words(text: str, dialect: Dialect) -> list[Word]:

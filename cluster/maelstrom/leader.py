@@ -53,7 +53,7 @@ class LeaderTracker:
         self._nodes = nodes
         self._clock = clock
         self._outbox = outbox
-        names = {"term": term_field or "\0", "capitalized": "Term" if not kind else "\0\0"}
+        names = {"term": term_field or "(no field)", "capitalized": "(no alternative)" if kind else "Term"}
         body = msgspec.defstruct("Body", [(name, Any, None) for name in names], rename=names)
         line = msgspec.defstruct("Line", [("body", body)])
         self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(line).decode

@@ -15,6 +15,7 @@ from cluster.router.launcher import Handover
 
 # Per pipe and loop iteration, so that a flooding node delays the others only briefly.
 READ_BYTES_MAX: Final = 16 * 1024
+FLOOD_READ_BYTES_MAX: Final = 1024  # for a node that was throttled recently
 WRITE_BYTES_MAX: Final = 64 * 1024
 _WRITES_KEPT_MAX = 1_024
 
@@ -34,6 +35,7 @@ class NodePipes:
             os.set_blocking(descriptor, False)
         self.splitter = LineSplitter()
         self.is_connected = True  # stdin and stdout are open
+        self.flooding_until_us: Micros = 0
         self._writes: deque[tuple[Micros, bytes]] = deque()  # the newest writes, which may be unread
         self._writes_bytes = 0
         self._trim_at = _WRITES_KEPT_MAX
@@ -74,10 +76,10 @@ class NodePipes:
             os.close(descriptor)
 
 
-def read_available(descriptor: int) -> bytes | None:
+def read_available(descriptor: int, bytes_max: int = READ_BYTES_MAX) -> bytes | None:
     """Return some data, b"" at the end of the stream, or None if nothing is available."""
     try:
-        return os.read(descriptor, READ_BYTES_MAX)
+        return os.read(descriptor, bytes_max)
     except BlockingIOError:
         return None
 

@@ -33,7 +33,7 @@ from cluster.maelstrom.initialization import PipeState
 from cluster.maelstrom.outbox import Clock
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
-from cluster.router.pipes import READ_BYTES_MAX, NodePipes, count_unread_bytes, read_available
+from cluster.router.pipes import FLOOD_READ_BYTES_MAX, READ_BYTES_MAX, NodePipes, count_unread_bytes, read_available
 from cluster.router.process_groups import Usage, find_members, measure_usage
 from cluster.router.quiescence import QuiescenceWait
 from cluster.router.stderr_log import StderrLog
@@ -199,7 +199,8 @@ class Router:
         self._engine.connect(pipes.node, pipes.epoch, pipes.pid)
 
     def _read_stdout(self, pipes: NodePipes) -> None:
-        data = read_available(pipes.stdout)
+        is_flooding = self._clock.machine_us < pipes.flooding_until_us
+        data = read_available(pipes.stdout, FLOOD_READ_BYTES_MAX if is_flooding else READ_BYTES_MAX)
         if data:
             self._engine.receive(pipes.node, pipes.splitter.feed(data))
         elif data is not None:
@@ -219,6 +220,7 @@ class Router:
             for _ in range(-(-count_unread_bytes(pipes.stderr) // READ_BYTES_MAX)):
                 self._read_stderr(pipes)
         if (connected := self._pipes.get(node)) is not None:
+            connected.flooding_until_us = 0
             for _ in range(-(-count_unread_bytes(connected.stdout) // READ_BYTES_MAX)):
                 self._read_stdout(connected)
             self._disconnect(connected)
@@ -262,6 +264,7 @@ class Router:
         for node in throttled - self._throttled:
             self._selector.unregister(self._pipes[node].stdout)
         for node in self._throttled - throttled:
+            self._pipes[node].flooding_until_us = self._clock.machine_us + SECOND
             self._watch(self._pipes[node].stdout, partial(self._read_stdout, self._pipes[node]))
         self._throttled = throttled
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from typing import Any
 
 import click
@@ -42,7 +44,7 @@ Examples:
   faultline own ./echo.py -w echo -n 1
   faultline own go run . -n 3 -w broadcast -- --verbose
   faultline own ./raft.py --nemesis partition --headless --for 60s
-  echo 'at 3 partition n0 | rest for 4s' | faultline own ./raft.py --headless --script -
+  faultline own ./raft.py --headless --script faults.txt --json
 
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
 at n0. Put the program's own options after `--`. Replacing `maelstrom test` with `faultline own` works.
@@ -57,7 +59,15 @@ Exit codes:
 """
 
 
-@click.command("own", epilog=EPILOG)
+class _OwnCommand(click.Command):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        try:
+            return super().parse_args(ctx, args)
+        except click.NoSuchOption as error:
+            raise UsageError(f"{error.format_message()} Put the program's own options after --") from error
+
+
+@click.command("own", cls=_OwnCommand, epilog=EPILOG)
 @click.argument("program", nargs=-1, type=click.UNPROCESSED, metavar="PROGRAM... [-- ARGS]")
 @click.option("--bin", "binary", default="", metavar="FILE", help="The program. Other arguments are passed to it.")
 @click.option(
@@ -169,9 +179,6 @@ def command(**options: Any) -> int:
 
 
 def _has_terminal(script: str) -> bool:
-    import os
-    import sys
-
     has_input = script == "-" or sys.stdin.isatty()
     return has_input and sys.stdout.isatty() and os.environ.get("TERM") not in ("dumb", "unknown")
 

@@ -54,6 +54,7 @@ class OwnCheckers(LiveCheckers):
         self._options = options
         self._check = create_history_check(options)
         self._opened_us: Micros = 0
+        self._last_line_us: Micros = 0
         self._is_finishing = False
         self._all_latencies_us = array("q")
         self._violations: dict[str, tuple[Problem, int]] = {}  # check -> its first problem, and their number
@@ -69,7 +70,9 @@ class OwnCheckers(LiveCheckers):
         for line in history.lines:
             self._record_line(line)
             # In lab time, a freeze is neither an outage nor a slow read. Witnesses show the time since the lab opened.
-            in_lab_time = replace(line, at_us=self._clock.past_lab_time(line.at_us) - self._opened_us)
+            # The times must also stay distinct, because the batch checkers order by them.
+            self._last_line_us = max(self._clock.past_lab_time(line.at_us) - self._opened_us, self._last_line_us + 1)
+            in_lab_time = replace(line, at_us=self._last_line_us)
             if not self._is_finishing:
                 self._check.feed(in_lab_time)
             if not line.is_final and line.f != "assign":

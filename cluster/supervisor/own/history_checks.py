@@ -2,33 +2,23 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, Protocol
+from typing import Protocol
 
 from cluster.check.formats.entry import Malformed
-from cluster.check.linearizability import LiveChecker
-from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus, Violation
+from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
 from cluster.check.workloads.history import History, Outcome
 from cluster.check.workloads.registry import check_workload
 from cluster.check.workloads.report import explain_anomaly, summarize_result
 from cluster.check.workloads.result import Verdict
+from cluster.supervisor.own.final_result import FinalResult
+from cluster.supervisor.own.register_check import RegisterCheck
 from cluster.telemetry.control import HistoryLine, OwnSpec
 from cluster.telemetry.history_json import decode_json_value
-from cluster.telemetry.violations import ViolationDetail
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
 VALUE_BYTES_MAX = 256 * 1024 * 1024
-_ACTIVE_KEYS_MAX = 1_000
 _OUTCOMES: dict[str, Outcome] = {"ok": "ok", "fail": "fail", "info": "info"}
-
-
-class FinalResult(NamedTuple):
-    """`vacuous` is the reason why the history does not exercise the checker, or ""."""
-
-    status: CheckStatus
-    witness: tuple[str, ...] = ()
-    vacuous: str = ""
-    metrics: dict[str, float] | None = None
 
 
 class HistoryCheck(Protocol):
@@ -44,49 +34,11 @@ class HistoryCheck(Protocol):
 
 
 def create_history_check(options: OwnSpec) -> HistoryCheck:
-    return RegisterCheck() if options.workload == "lin-kv" else BatchCheck(options.workload, options.consistency)
-
-
-class RegisterCheck:
-    """Checks linearizability while the workload runs."""
-
-    name = "linearizable"
-
-    def __init__(self) -> None:
-        self._checker = LiveChecker()
-        self._keys: dict[str, None] = {}  # least recently used first
-        self._has_final_read = False
-
-    def feed(self, line: HistoryLine) -> None:
-        self._checker.feed(line)
-        self._has_final_read |= line.is_final and line.kind == "ok"
-        self._keys.pop(line.key, None)
-        self._keys[line.key] = None
-        if len(self._keys) > _ACTIVE_KEYS_MAX:
-            oldest = next(iter(self._keys))
-            del self._keys[oldest]
-            self._checker.retire(oldest)
-
-    def status(self) -> CheckStatus:
-        checker = self._checker
-        if not checker.violations:
-            return CheckStatus(checker.state, checker.checked, checker.evidence)
-        violation = checker.violations[0]
-        detail = ViolationDetail(violation.detail.nodes, violation.key, violation.detail.values)
-        return CheckStatus(VIOLATED, checker.checked, _describe_violation(violation), detail)
-
-    def finish(self) -> FinalResult:
-        self._checker.finish()
-        witness = self._checker.violations[0].witness if self._checker.violations else ()
-        return FinalResult(self.status(), witness, "" if self._has_final_read else "no read followed the last write")
-
-
-def _describe_violation(violation: Violation) -> str:
-    detail = violation.detail
-    values = ["no value" if value is None else value for value in detail.values]
-    action = {"read": "read", "write": "wrote", "cas": "swapped"}[detail.operation]
-    location = f" on {detail.nodes[0]}" if detail.nodes else ""
-    return f"key {violation.key} is not linearizable: c{detail.process} {action} {' → '.join(values)}{location}"
+    return (
+        RegisterCheck(options.key_count)
+        if options.workload == "lin-kv"
+        else BatchCheck(options.workload, options.consistency)
+    )
 
 
 class BatchCheck:

@@ -5,8 +5,8 @@ forward to. An argument names a defect.
 # ruff: noqa: T201
 import json
 import os
+import signal
 import sys
-import time
 
 
 class Store:
@@ -109,7 +109,9 @@ def main(defect):
     if defect == "import":
         import no_such_module  # noqa: F401
     if defect == "deaf":
-        time.sleep(60)
+        signal.pause()
+    if defect == "stubborn":  # survives SIGTERM and the end of its input
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
     node = Node(is_local=defect == "local", is_set=defect == "set")
     print(f"{os.environ.get('FAULTLINE_NODE')} started", file=sys.stderr, flush=True)
     for number, line in enumerate(sys.stdin):
@@ -117,7 +119,11 @@ def main(defect):
             raise IndexError("list index out of range")
         if defect == "garbage" and number == 3:
             print("got vote")
-        print(json.dumps(node.receive(json.loads(line))), flush=defect != "unflushed")
+        response = node.receive(json.loads(line))
+        if defect != "mute":
+            print(json.dumps(response), flush=True)
+    if defect == "stubborn":
+        signal.pause()
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ def _offers(*words: str, begun: str = "") -> list[str]:
         ((), "zz", []),
         (("live",), "--prof", ["--profile"]),
         (("-n", "7"), "--prof", ["--profile"]),  # leading options belong to `live`
-        (("export", "--to"), "", ["jsonl", "history"]),
+        (("export", "--to"), "", ["jsonl", "history", "stdin"]),
         (("run", "--variant"), "", ["broken", "fixed"]),
         (("completion",), "z", ["zsh"]),
         (("nonsense",), "--v", ["--version"]),

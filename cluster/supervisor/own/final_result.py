@@ -1,0 +1,16 @@
+"""The result of checking a complete history."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from cluster.check.violation import CheckStatus
+
+
+class FinalResult(NamedTuple):
+    """`vacuous` is the reason why the history does not exercise the checker, or ""."""
+
+    status: CheckStatus
+    witness: tuple[str, ...] = ()
+    vacuous: str = ""
+    metrics: dict[str, float] | None = None

@@ -1,0 +1,130 @@
+"""Checks the lin-kv workload for linearizability while it runs.
+
+At the end, the slower batch checker decides the keys that the live checker could not, and minimizes the witness.
+"""
+
+from __future__ import annotations
+
+from cluster.check.bounds import Bounds
+from cluster.check.formats.jsonl import entries_of_recording
+from cluster.check.history_checker import LINEARIZABLE, check_history
+from cluster.check.linearizability import VIOLATIONS_MAX, LiveChecker
+from cluster.check.operations import Operation, build_operations
+from cluster.check.violation import OK, VIOLATED, CheckStatus
+from cluster.check.witness import Witness, WitnessOperation, build_witness
+from cluster.supervisor.own.final_result import FinalResult
+from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.violations import ViolationDetail
+
+_IDLE_KEYS_KEPT = 100
+_KEY_LINES_MAX = 10_000
+_VERBS = {"read": "read", "write": "wrote", "cas": "swapped"}
+
+
+class RegisterCheck:
+    name = "linearizable"
+
+    def __init__(self, hot_keys: int) -> None:
+        self._checker = LiveChecker()
+        self._keys_max = 2 * hot_keys + _IDLE_KEYS_KEPT
+        self._recent: dict[str, list[HistoryLine]] = {}  # by key, least recently used first
+        self._suspect: dict[str, list[HistoryLine]] = {}  # of idle keys that are violated or undecided
+        self._incomplete: set[str] = set()  # the keys that have lost lines
+        self._has_final_read = False
+
+    def feed(self, line: HistoryLine) -> None:
+        self._checker.feed(line)
+        self._has_final_read |= line.is_final and line.kind == "ok"
+        lines = self._recent.pop(line.key, None) or self._suspect.pop(line.key, [])
+        self._recent[line.key] = lines
+        if len(lines) < _KEY_LINES_MAX:
+            lines.append(line)
+        else:
+            self._incomplete.add(line.key)
+        if len(self._recent) > self._keys_max:
+            self._retire(next(iter(self._recent)))
+
+    def _retire(self, key: str) -> None:
+        lines = self._recent.pop(key)
+        self._checker.retire(key)
+        if key in self._suspect_keys():
+            self._suspect[key] = lines
+        else:
+            self._incomplete.add(key)
+
+    def _suspect_keys(self) -> list[str]:
+        checker = self._checker
+        return [checker.violations[0].key] if checker.violations else list(checker.unknown)
+
+    def status(self) -> CheckStatus:
+        checker = self._checker
+        if not checker.violations:
+            return CheckStatus(checker.state, checker.checked, checker.evidence)
+        return self._violated(checker.violations[0].detail)
+
+    def _violated(self, detail: ViolationDetail) -> CheckStatus:
+        action = _describe_action(detail.operation, detail.values)
+        evidence = f"key {detail.key} is not linearizable: c{detail.process} {action} on {', '.join(detail.nodes)}"
+        # Without `operation`, screens show this evidence instead of the text for the built-in clients.
+        return CheckStatus(
+            VIOLATED, self._checker.checked, evidence, ViolationDetail(detail.nodes, detail.key, detail.values)
+        )
+
+    def finish(self) -> FinalResult:
+        checker = self._checker
+        checker.finish()
+        status = self.status()
+        vacuous = "" if self._has_final_read else "no read followed the last write"
+        live_witness = checker.violations[0].witness if checker.violations else ()
+        keys = self._suspect_keys()
+        if not keys or self._incomplete.intersection(keys):
+            return FinalResult(status, live_witness, vacuous)
+        histories = self._suspect | self._recent
+        lines = sorted((line for key in keys for line in histories[key]), key=lambda line: line.at_us)
+        operations = build_operations(entries_of_recording(lines))
+        result = check_history(operations)
+        if result.findings:
+            finding = result.findings[0]
+            witness = build_witness(finding, operations.by_key[finding.key])
+            culprit = finding.operation
+            detail = ViolationDetail(
+                (culprit.node,), _unquote(finding.key) or "", _values_of(culprit), culprit.f, int(culprit.process)
+            )
+            return FinalResult(self._violated(detail), _describe_witness(witness), vacuous)
+        covers_all_unknown = len(keys) < VIOLATIONS_MAX and checker.keys < Bounds().keys_max
+        if result.verdict == LINEARIZABLE and not checker.violations and covers_all_unknown:
+            status = CheckStatus(OK, status.checked, "")
+        return FinalResult(status, live_witness, vacuous)
+
+
+def _describe_action(f: str, values: tuple[str | None, ...]) -> str:
+    return f"{_VERBS[f]} {' → '.join('no value' if value is None else value for value in values)}"
+
+
+def _unquote(text: str | None) -> str | None:
+    """Undo the batch checker's EDN quoting of a history value, which is itself JSON text."""
+    if text is None or not text.startswith('"'):
+        return text
+    return text[1:-1].replace('\\"', '"').replace("\\\\", "\\")
+
+
+def _values_of(operation: Operation) -> tuple[str | None, ...]:
+    values = (operation.expect, operation.value) if operation.f == "cas" else (operation.value,)
+    return tuple(map(_unquote, values))
+
+
+def _describe_witness(witness: Witness) -> tuple[str, ...]:
+    start = _unquote(witness.value_before) if isinstance(witness.value_before, str) else None
+    heading = f"key {_unquote(witness.key)}, starting with {start or 'no value'}; {witness.omitted} operations omitted"
+    return (heading, *map(_describe_entry, witness.shown))
+
+
+def _describe_entry(entry: WitnessOperation) -> str:
+    operation = entry.operation
+    is_open = entry.returned_at is None
+    end = "…" if is_open else f"{(operation.returned_ns or 0) / 1e9:.4f}"
+    action = _describe_action(operation.f, _values_of(operation))
+    remark = "  ← not linearizable" if entry.culprit else ""
+    outcome = " (outcome unknown)" if is_open else " (failed)" * (operation.outcome == "fail")
+    begin = f"{(operation.invoked_ns or 0) / 1e9:.4f}"
+    return f"{begin} to {end} s: c{operation.process} {action} on {operation.node}{outcome}{remark}"

@@ -1,0 +1,164 @@
+"""Client outcomes, timeouts and response validation, and each workload against its checker."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.types import MS, SECOND
+from cluster.maelstrom.clients import LATE_US
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.workloads import WORKLOADS
+from cluster.supervisor.own.history_checks import create_history_check
+from cluster.telemetry.events import NodeReady
+from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
+from tests.cluster.router.tiny_node import Node
+
+
+def responding(**body):
+    return Harness(lambda: lambda message: acknowledge_setup(message) or reply(message, **body), nodes=1)
+
+
+def outcomes(lab):
+    return [line.kind for line in lab.history if line.kind != "invoke"]
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "outcome"),
+    [
+        ("put a 1", 11, "fail"),
+        ("put a 1", 0, "info"),
+        ("put a 1", 13, "info"),
+        ("put a 1", 1000, "info"),
+        ("get a", 13, "fail"),
+        ("get a", 20, "ok"),
+    ],
+)
+def test_error_code_determines_the_outcome(command, code, outcome):
+    lab = responding(type="error", code=code)
+    assert lab.command(command).is_ok == (outcome == "ok")
+    assert outcomes(lab) == [outcome]
+    assert not lab.problems
+
+
+def test_error_10_reports_the_wrong_workload():
+    lab = responding(type="error", code=10)
+    lab.command("get a")
+    assert [problem.severity for problem in lab.problems] == [Severity.UNSUPPORTED]
+
+
+@pytest.mark.parametrize(
+    ("body", "cause"),
+    [
+        ({"type": "read_okay"}, 'expected read_ok or error, got "read_okay"'),
+        ({}, 'read_ok has no "value"'),
+        ({"type": "error", "code": "20"}, "must be an integer"),
+        ({"value": 1, "in_reply_to": 12}, "unknown request 12"),
+        ({"value": 1, "in_reply_to": True}, "unknown request true"),
+        ({"value": 1, "in_reply_to": None}, 'no "in_reply_to"'),
+    ],
+)
+def test_invalid_response_is_a_violation_and_the_operation_completes(body, cause):
+    lab = responding(**body)
+    lab.command("get a")
+    assert cause in lab.problems[0].text
+    assert outcomes(lab) == ["fail"]
+
+
+def test_duplicate_response_is_a_violation():
+    lab = responding()
+    lab.command("put a 1")
+    lab.write("n0", f"c{lab.history[0].process}", {"type": "write_ok", "in_reply_to": 1})
+    assert "duplicate response" in lab.problems[0].text
+    assert outcomes(lab) == ["ok"]
+
+
+@pytest.mark.parametrize(("delay_us", "outcome"), [(SECOND, "ok"), (LATE_US + SECOND, "info")])
+def test_timed_out_write_stays_open_for_a_late_response(delay_us, outcome):
+    lab = Harness(nodes=1)
+    assert not lab.command("put a 1").is_ok
+    lab.run(delay_us, 100 * MS)
+    lab.write("n0", f"c{lab.history[0].process}", {"type": "write_ok", "in_reply_to": 1})
+    assert outcomes(lab) == [outcome]
+    assert lab.engine.count_traffic().late == 1
+    assert not lab.problems
+
+
+def test_every_operation_of_silent_nodes_completes_under_its_own_process():
+    lab = Harness()
+    lab.engine.set_rate(50)
+    lab.run(3 * SECOND)
+    assert lab.command("finish").is_ok
+    invoked = [line.process for line in lab.history if line.kind == "invoke"]
+    assert len(invoked) > 6
+    assert len(set(invoked)) == len(invoked) == len(outcomes(lab))
+
+
+def test_silent_node_fails_the_start_but_only_violates_the_protocol_after_a_restart():
+    lab = Harness(lambda: lambda message: None, nodes=1, init_timeout_us=SECOND)
+    lab.run(SECOND)
+    assert [problem.severity for problem in lab.problems] == [Severity.FATAL]
+    lab = Harness(nodes=1, init_timeout_us=SECOND)
+    lab.nodes["n0"] = lambda message: None
+    lab.engine.disconnect("n0")
+    lab.engine.connect("n0", 2, 101)
+    lab.run(SECOND)
+    assert [problem.severity for problem in lab.problems] == [Severity.VIOLATION]
+
+
+def test_restart_repeats_init_and_topology():
+    lab = Harness(workload="broadcast", topology="line")
+    lab.engine.disconnect("n1")
+    lab.write("n0", "n1", {"type": "lost"})
+    lab.engine.connect("n1", 2, 101)
+    lab.settle()
+    init, topology = lab.bodies("n1")
+    assert (init["node_id"], init["node_ids"]) == ("n1", ["n0", "n1", "n2"])
+    assert topology["topology"] == {"n0": ["n1"], "n1": ["n0", "n2"], "n2": ["n1"]}
+    assert (lab.of_type(NodeReady)[-1].node, lab.of_type(NodeReady)[-1].epoch) == ("n1", 2)
+
+
+def check_run(workload, create_node):
+    lab = Harness(create_node, workload=workload, latency_us=5 * MS)
+    lab.engine.set_rate(100)
+    lab.run(4 * SECOND)
+    assert lab.command("finish").is_ok
+    assert not lab.problems
+    check = create_history_check(lab.options)
+    for line in lab.history:
+        check.feed(line)
+    return check.finish()
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_single_copy_passes(workload):
+    result = check_run(workload, lambda: Node(is_set=workload == "g-set").receive)
+    assert (result.status.state, result.vacuous) == ("ok", "")
+    assert result.status.checked > 200
+
+
+@pytest.mark.parametrize("workload", sorted(WORKLOADS.keys() - {"echo"}))
+def test_unreplicated_copies_fail_with_a_witness(workload):
+    result = check_run(workload, lambda: Node(is_local=True, is_set=workload == "g-set").receive)
+    assert result.status.state == "violated"
+    assert 1 < len(result.witness) < 60
+
+
+def test_wrong_echo_fails():
+    result = check_run("echo", lambda: lambda message: reply(message, echo="other"))
+    assert result.status.state == "violated"
+
+
+@pytest.mark.parametrize(
+    ("workload", "fields"),
+    [
+        ("broadcast", {"messages": {}}),
+        ("g-counter", {"value": True}),
+        ("kafka", {"offset": "1", "msgs": [], "offsets": []}),
+        ("txn-list-append", {"txn": [["r", 999, None]]}),
+    ],
+)
+def test_malformed_result_is_a_protocol_violation(workload, fields):
+    lab = Harness(lambda: lambda message: reply(message, **fields), workload=workload)
+    lab.engine.set_rate(100)
+    lab.run(200 * MS)
+    assert {problem.severity for problem in lab.problems} == {Severity.VIOLATION}

@@ -1,0 +1,89 @@
+"""Leader inference, the nemesis that targets the leader, and topologies."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from cluster.core.types import MS
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.leader import SILENCE_US
+from cluster.maelstrom.nemesis import Nemesis
+from cluster.maelstrom.topology import TOPOLOGIES, build_topology
+from cluster.telemetry.events import RoleTaken
+from tests.cluster.maelstrom.harness import Harness
+
+NODES = [f"n{number}" for number in range(5)]
+
+
+def broadcast(lab, node, body):
+    for other in lab.names:
+        if other != node:
+            lab.write(node, other, body)
+
+
+def roles(lab):
+    return [(event.node, event.role, event.term) for event in lab.of_type(RoleTaken)]
+
+
+@pytest.mark.parametrize(("kind", "field"), [("append_entries", "term"), ("AppendEntries", "Term")])
+def test_highest_term_leads_and_the_old_leader_is_stale(kind, field):
+    lab = Harness()
+    for node, term in (("n0", 1), ("n1", 2), ("n0", 1)):
+        broadcast(lab, node, {"type": kind, field: term})
+    assert roles(lab) == [("n0", "leader", 1), ("n1", "leader", 2)]
+    assert lab.engine.count_traffic().stale_leaders == {"n0": 1}
+    assert not lab.problems
+
+
+def test_message_to_a_minority_claims_nothing():
+    lab = Harness(nodes=5)
+    for other in ("n1", "n2", "n1"):
+        lab.write("n0", other, {"type": "append_entries", "term": 1})
+    assert not roles(lab)
+
+
+def test_two_leaders_in_one_term_are_a_violation():
+    lab = Harness()
+    for node in ("n0", "n1"):
+        broadcast(lab, node, {"type": "append_entries", "term": 4})
+    assert [problem.severity for problem in lab.problems] == [Severity.TWO_LEADERS]
+
+
+def test_without_terms_the_latest_claimant_leads_until_it_is_silent():
+    lab = Harness(leader_type="beat", leader_field="")
+    for node in ("n0", "n1", "n0"):
+        broadcast(lab, node, {"type": "beat"})
+    assert roles(lab) == [("n0", "leader", 0), ("n1", "leader", 0)]
+    lab.run(SILENCE_US + 100 * MS, 100 * MS)
+    assert roles(lab)[-1] == ("n1", "follower", 0)
+    assert not lab.problems
+
+
+def test_nemesis_pairs_the_leader_with_every_peer():
+    nemesis = Nemesis(["partition"], NODES, random.Random(1))
+    assert {nemesis.next_fault("n2") for _ in range(4)} == {f"partition n2,n{peer} | rest" for peer in (0, 1, 3, 4)}
+
+
+def test_nemesis_alternates_kinds_and_rotates_through_all_nodes():
+    nemesis = Nemesis(["kill", "pause"], NODES, random.Random(1))
+    faults = [nemesis.next_fault(None) for _ in range(10)]
+    assert sorted(faults[::2]) == [f"crash {node}" for node in NODES]
+    assert sorted(faults[1::2]) == [f"pause {node}" for node in NODES]
+
+
+@pytest.mark.parametrize("name", TOPOLOGIES)
+@pytest.mark.parametrize("count", [1, 2, 5, 25])
+def test_topology_is_connected_and_symmetric(name, count):
+    graph = build_topology(name, [f"n{number}" for number in range(count)])
+    assert all(node in graph[other] for node in graph for other in graph[node])
+    reached = {"n0"}
+    for _ in range(count):
+        reached |= {other for node in reached for other in graph[node]}
+    assert reached == graph.keys()
+
+
+def test_grid_and_tree_shapes():
+    assert build_topology("grid", NODES)["n1"] == ["n0", "n2", "n4"]
+    assert build_topology("tree3", NODES)["n0"] == ["n1", "n2", "n3"]

@@ -1,0 +1,167 @@
+"""`faultline own` with real node processes: faults, recordings, node errors, and cleanup after `kill -9`."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import shlex
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import psutil
+import pytest
+
+from cluster.processes import rundir
+from cluster.session.live import LiveSession
+from tests.cluster.router import tiny_node
+from tests.cluster.supervisor.labs import DEADLINE_S, Listener
+from tests.e2e import cli_process
+from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
+
+pytestmark = pytest.mark.processes
+exhaustive = pytest.mark.exhaustive
+
+NODE = (sys.executable, tiny_node.__file__)
+
+
+def own(runtime, *arguments, script="", defect=""):
+    """Run a short headless lab, and return its report."""
+    options = ["--json", "--rate", "100", *(["--script", "-"] if script else []), *arguments]
+    done = cli_process.faultline(
+        runtime, "own", *NODE, defect, *options, stdin=script.encode(), XDG_STATE_HOME=str(runtime / "state")
+    )
+    report = json.loads(done.stdout)
+    assert report["exit_code"] == done.returncode
+    assert len(done.stderr.splitlines()) == (done.returncode != 0), done.stderr
+    assert not os.listdir(runtime / "faultline")
+    return report
+
+
+def test_scripted_run_is_recorded_and_a_node_can_be_replayed_alone(runtime):
+    recording = str(runtime / "run.flt")
+    script = "at 0 put color blue\nat 0.1 partition n0 | rest for 300ms\nat 0.5 crash n1 for 100ms\nat 1.4 get color"
+    report = own(runtime, "-n", "2", "--concurrency", "8n", "--time-limit", "1.5", "--record", recording, script=script)
+    assert (report["verdict"], report["node_ids"]) == ("pass", ["n0", "n1"])
+    assert report["messages"]["dropped"] > 0
+    assert Path(report["log_dir"], "n1.log").read_text() == "n1 started\n" * 2
+    assert cli_process.faultline(runtime, "check", recording).returncode == 0
+    exported = cli_process.faultline(runtime, "export", recording, "--to", "stdin", "--node", "n0").stdout
+    alone = subprocess.run(NODE, input=exported, capture_output=True, text=True, check=True, timeout=DEADLINE_S)
+    events = map(json.loads, cli_process.faultline(runtime, "export", recording).stdout.splitlines())
+    records = {record["id"]: record for event in events for record in event.get("records", ())}
+    recorded = [json.loads(record["body"]) for record in records.values() if record["sender"] == "n0"]
+    assert len(recorded) > 50
+    assert [json.loads(line)["body"] for line in alone.stdout.splitlines()] == recorded
+
+
+@exhaustive
+def test_nemesis_run_ends_at_the_first_violation(runtime):
+    report = own(runtime, "-n", "3", "--nemesis", "partition", "--for", "1h", defect="local")
+    assert (report["verdict"], report["checks"]["linearizable"]["state"]) == ("violation", "violated")
+    assert report["witness"]
+
+
+@exhaustive
+@pytest.mark.parametrize(
+    ("arguments", "script"),
+    [
+        (("--rate", "1"), ""),
+        ((), "at 1 workload off\nat 1.5 partition n0 | rest for 200ms"),
+    ],
+)
+def test_run_that_exercises_nothing_is_vacuous(runtime, arguments, script):
+    report = own(runtime, "-n", "2", "--for", "2s", *arguments, script=script)
+    assert (report["verdict"], report["exit_code"]) == ("vacuous", 3)
+
+
+@exhaustive
+def test_failed_operations_violate_total_availability(runtime):
+    report = own(runtime, "-n", "2", "-w", "echo", "--availability", "total", "--for", "1s", script="at 0.5 crash n1")
+    assert (report["checks"]["availability"]["state"], report["checks"]["echo"]["state"]) == ("violated", "ok")
+
+
+@pytest.mark.parametrize(
+    ("defect", "exit_code", "cause"),
+    [
+        ("import", 4, "n0 exited with status 1 during init: ModuleNotFoundError"),
+        pytest.param("deaf", 4, "n0 did not read init", marks=exhaustive),
+        pytest.param("mute", 4, "flush stdout", marks=exhaustive),
+        pytest.param("crash", 1, "n0 exited with status 1: IndexError", marks=exhaustive),
+        pytest.param("garbage", 1, '"got vote"; log to stderr', marks=exhaustive),
+    ],
+)
+def test_node_error_names_the_node_and_the_cause(runtime, defect, exit_code, cause):
+    report = own(runtime, "-n", "1", "--for", "1s", "--init-timeout", "4s", defect=defect)
+    assert report["exit_code"] == exit_code
+    assert cause in report["reason"]
+    assert report["clean_exit"]
+
+
+@pytest.fixture(params=["linux", "macos"])
+def system(request):
+    if request.param == "macos":
+        request.getfixturevalue("emulated")
+
+
+@exhaustive
+@pytest.mark.usefixtures("system")
+def test_step_runs_the_receiver_of_each_message(runtime):
+    script = "at 0.3 workload off\nat 0.8 freeze\n" + 'at 1 send n1 {"type": "read", "key": 0}\n' + "at 1.5 step\n" * 3
+    report = own(runtime, "-n", "2", "--for", "2s", script=script)
+    # The node forwards the request, the primary responds, and the client receives the response.
+    assert [line["outcome"] for line in report["script"]] == ["done"] * 6
+    assert len(report["interventions"]) == 1
+
+
+@exhaustive
+@pytest.mark.usefixtures("system")
+@pytest.mark.parametrize("victim", ["ui", "supervisor", "zygote", "router"])
+async def test_kill_leaves_no_process_or_run_directory(runtime, victim):
+    wrapper = runtime / "wrapper.sh"
+    wrapper.write_text(f"#!/bin/sh\n{shlex.join(NODE)} stubborn\nexit 1\n")
+    wrapper.chmod(0o700)
+    ui = await asyncio.create_subprocess_exec(
+        *(sys.executable, "-P", "-m", "tui", "own", str(wrapper), "-n", "2", "--headless", "--for", "1h"),
+        env={**os.environ, "XDG_RUNTIME_DIR": str(runtime), "XDG_STATE_HOME": str(runtime / "state")},
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+    )
+    family = []
+    try:
+        run_dir = await cli_process.wait_for_run_dir(runtime / "faultline")
+        operator = Listener(await LiveSession.attach(run_dir, "operator"))
+        await operator.until(lambda view: view.traffic.started_us)
+        await operator.ask("pause n1 for 10min")
+        view = await operator.until(lambda view: view.nodes["n1"].process == "paused")
+        await operator.session.close()
+        node_pids = {node.pid for node in view.nodes.values()}
+        (supervisor,) = psutil.Process(ui.pid).children()
+        (zygote,) = supervisor.children()
+        (router,) = (child for child in zygote.children() if child.pid not in node_pids)
+        family = [supervisor, *supervisor.children(recursive=True)]
+        assert len(family) == 7  # including two shells and their children
+        pids = {"ui": ui.pid, "supervisor": supervisor.pid, "zygote": zygote.pid, "router": router.pid}
+        os.kill(pids[victim], signal.SIGKILL)
+        async with asyncio.timeout(DEADLINE_S):
+            assert await ui.wait() == (-signal.SIGKILL if victim == "ui" else 4)
+            while any(map(_is_alive, family)):  # noqa: ASYNC110 - these processes are not children
+                await asyncio.sleep(0.01)
+        assert not rundir.running_in(runtime / "faultline")
+        assert not run_dir.exists()
+    finally:
+        for process in filter(_is_alive, family):
+            process.kill()
+        with suppress(ProcessLookupError):
+            ui.kill()
+        await ui.wait()
+
+
+def _is_alive(process):
+    try:
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False

@@ -1,0 +1,84 @@
+"""The command line of `faultline own`."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+from cluster.core.types import MS, SECOND
+from tui.cli import own_headless, own_options, run
+
+
+@pytest.fixture
+def started(tmp_path, monkeypatch):
+    """Provide an executable `node` in the working directory, and collect the runs instead of starting them."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "node").touch(0o700)
+    (tmp_path / "plain.py").touch(0o600)
+    runs = []
+    monkeypatch.setattr(own_headless, "run_own_headless", lambda *arguments: runs.append(arguments) or 0)
+    return runs
+
+
+def test_maelstrom_command_line_is_accepted(started):
+    line = (
+        "-w txn-rw-register --bin node --node-count 2 --concurrency 2n --time-limit 20 --rate 1000 --latency 100 "
+        "--consistency-models read-committed --availability total --nemesis partition --headless extra"
+    )
+    assert run(["own", *line.split()]) == 0
+    ((spec, _, for_us, _, _),) = started
+    assert (spec.members, spec.clients, spec.workload_rate, for_us) == (("n0", "n1"), 4, 1000, 20 * SECOND)
+    options = spec.own
+    assert (options.command, options.latency_us, options.availability) == ((b"./node", b"extra"), 100 * MS, 1)
+    assert (options.consistency, options.nemesis) == (("read-committed",), ("partition",))
+
+
+def test_options_follow_the_program_and_its_own_follow_the_separator(started):
+    assert run(["own", "sh", "run", "--nodes", "n3,n1", "--headless", "--", "--verbose", "-n", "9"]) == 0
+    spec = started[0][0]
+    assert (spec.own.command, spec.members) == ((b"sh", b"run", b"--verbose", b"-n", b"9"), ("n3", "n1"))
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("", "no program given"),
+        ("missing", "not found"),
+        ("./missing", "does not exist"),
+        ("plain.py", "chmod +x"),
+        ("./", "directory"),
+        ("node --verbose", "after --"),
+        ("node --nodes a,b", "invalid node ID 'a'"),
+        ("node --nodes n1,n1", "listed twice"),
+        ("node --nodes 0", "1 to 100"),
+        ("node --nodes 3 -n 4", "only one"),
+        ("node --clients 0", "1 to 1000 clients"),
+        ("node --clients many", "--clients"),
+        ("node --availability 2", "--availability"),
+        ("node --nemesis partitoin", "did you mean"),
+        ("node --nemesis partition -n 1", "at least 2"),
+        ("node --nemesis-interval 2", "requires --nemesis"),
+        ("node --topology line", "applies to broadcast"),
+        ("node --latency -1", "--latency"),
+        ("node --leader a.b.c", "TYPE.FIELD"),
+        ("node --test-count 2 --record out.flt", "cannot be combined"),
+    ],
+)
+def test_invalid_command_line_is_a_one_line_usage_error(started, capsys, line, cause):
+    assert run(["own", "--headless", *line.split()]) == 2
+    (error,) = capsys.readouterr().err.splitlines()
+    assert cause in error
+    assert not started
+
+
+def test_only_the_newest_log_directories_are_kept(tmp_path, monkeypatch):
+    monkeypatch.setattr(own_options, "state_home", lambda: tmp_path)
+    for number in range(own_options.RUNS_KEPT):
+        (tmp_path / "own" / f"20000101-000000-{number:04x}").mkdir(parents=True)
+    (tmp_path / "own" / "0-notes").mkdir()
+    newest = own_options.create_log_dir()
+    names = os.listdir(tmp_path / "own")
+    assert len(names) == own_options.RUNS_KEPT + 1
+    assert {os.path.basename(newest), "0-notes"} <= set(names)
+    assert "20000101-000000-0000" not in names

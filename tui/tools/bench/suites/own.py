@@ -1,0 +1,118 @@
+"""The router of `faultline own`: throughput, client latency, behavior in a flood, and startup time.
+
+Three small Python nodes pass messages around a ring, serve echo requests, or flood a slow reader. The latencies are
+those of a client of a node that takes no part in the flood.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+from pathlib import Path
+
+import click
+import msgspec
+
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import MS, SECOND, Micros
+from cluster.session.live import LiveSession
+from cluster.telemetry.control import LabSpec, OwnSpec
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.traffic import FINISHED, RUNNING, TrafficCounted
+from cluster.telemetry.view import ClusterView
+from tui.option_types import Duration
+from tui.tools.bench.report import Progress, Report, Target, table
+
+_NODE = Path(__file__).parents[1] / "own_node.py"
+_CLIENT_RATE = 200.0
+_RUN_MIN_US: Micros = 2 * SECOND  # the router reports its counters twice per second
+
+PARAMETERS: list[click.Parameter] = [
+    click.Option(["--for", "for_us"], type=Duration(), default="5s", show_default=True, help="Length of each run."),
+]
+
+
+class _Run(msgspec.Struct):
+    view: ClusterView
+    samples: list[TrafficCounted]
+
+    @property
+    def median_latency_ms(self) -> float:
+        result = self.view.traffic.result
+        if result is None or "latency_p50_ms" not in result.metrics:
+            raise EnvironmentFailed("no client operation succeeded during the benchmark")
+        return result.metrics["latency_p50_ms"]
+
+
+async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
+    names = tuple(f"n{number}" for number in range(nodes))
+    command = tuple(map(os.fsencode, (sys.executable, "-I", _NODE, mode)))
+    session = await LiveSession.open(
+        LabSpec(
+            nodes=nodes,
+            members=names,
+            founders=names,
+            workload_rate=rate,
+            clients=1,
+            preloads=("cluster.router.process",),
+            own=OwnSpec(command=command, workload="echo", for_us=for_us),
+        )
+    )
+    run = _Run(session.initial, [])
+    try:
+        async for batch in session.events():
+            run.view = fold_all(run.view, batch)
+            if run.view.traffic.phase == RUNNING:
+                run.samples += [event for event in batch if isinstance(event, TrafficCounted)]
+            elif run.view.traffic.phase == FINISHED:
+                return run
+    finally:
+        await session.close()
+    raise EnvironmentFailed(f"the benchmark's lab failed: {run.view.traffic.failure or run.view.closed}")
+
+
+def _measure_load(run: _Run) -> tuple[float, float]:
+    """Return the messages per second, and the router's CPU microseconds per message."""
+    if len(run.samples) < 2 or run.samples[-1].messages == run.samples[0].messages:
+        raise EnvironmentFailed("the run was too short to measure on this machine; increase --for")
+    first = run.samples[0]
+    last = run.samples[-1]
+    messages = last.messages - first.messages
+    return messages * SECOND / (last.at_us - first.at_us), (last.cpu_us - first.cpu_us) / messages
+
+
+def measure(tell: Progress, for_us: Micros) -> Report:
+    for_us = max(for_us, _RUN_MIN_US)
+    tell("throughput")
+    messages_per_s, cpu_us = _measure_load(asyncio.run(_run("ring", 3, 0, for_us)))
+    tell("client round trip")
+    idle = asyncio.run(_run("idle", 3, _CLIENT_RATE, for_us))
+    tell("flood")
+    flood = asyncio.run(_run("flood", 3, _CLIENT_RATE, for_us))
+    tell("startup")
+    started = asyncio.run(_run("idle", 5, 0, 1)).view
+    assert started.lab is not None, "a finished run has opened its lab"
+    figures = {
+        "messages_per_s": ("Messages per second", messages_per_s),
+        "cpu_us_per_message": ("Router CPU time per message (µs)", cpu_us),
+        "round_trip_ms": ("Median client round trip (ms)", idle.median_latency_ms),
+        "flood_messages_per_s": ("Flood: messages per second", _measure_load(flood)[0]),
+        "flood_round_trip_ms": ("Flood: median client round trip (ms)", flood.median_latency_ms),
+        "flood_memory_mib": ("Flood: router memory (MiB)", max(each.memory_bytes for each in flood.samples) / 2**20),
+        "startup_ms": ("Five nodes initialized (ms)", (started.traffic.started_us - started.lab.at_us) / MS),
+    }
+    document = {name: round(value, 3) for name, (_, value) in figures.items()}
+    slowdown = flood.median_latency_ms / max(idle.median_latency_ms, 0.001)
+    return Report(
+        document,
+        (*table(("Measurement", "Value"), [(label, f"{value:,.2f}") for label, value in figures.values()]), ""),
+        (
+            Target("thousands of messages per second", 30, messages_per_s / 1_000, "", at_least=True),
+            Target("router CPU time per message", 15, cpu_us, "µs"),
+            Target("median client round trip", 0.3, idle.median_latency_ms, "ms"),
+            Target("router memory in a flood", 64, document["flood_memory_mib"], "MiB"),
+            Target("slowdown of other responses in a flood", 3, slowdown, "×"),
+            Target("time until five nodes are initialized", 1, document["startup_ms"] / 1_000, "s"),
+        ),
+    )
