@@ -60,7 +60,7 @@ _ASSESSMENT_TEXTS = {
 
 
 class ReleaseEvent(NamedTuple):
-    """Settings that were released together. Unless `is_trigger`, they did not start the incident."""
+    """Settings that were released together. `is_unrelated` marks those that were measured to have no effect."""
 
     at_s: float
     settings: tuple[str, ...]
@@ -83,13 +83,18 @@ def list_releases(log: DrillLog) -> list[ReleaseEvent]:
     """Return the releases of the change log. Those that the plan added as decoys are unrelated to the incident."""
     decoys = {release.setting for release in log.plan.releases}
     incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
-    groups: dict[tuple[float, bool], list[str]] = {}
+    groups: dict[tuple[float, bool, bool], list[str]] = {}
     for change in list_changes(log.batches, log.actions):
-        if change.author == "release":
-            groups.setdefault((change.at_s, change.text in decoys), []).append(change.text)
+        if change.author != "release":
+            continue
+        is_decoy = change.text in decoys
+        is_trigger = not is_decoy and change.at_s == incident_start_s
+        if log.plan.trigger_releases:  # otherwise the plan does not say which of these releases matter
+            is_trigger = is_trigger and log.plan.release_id(change.text) in log.plan.trigger_releases
+        groups.setdefault((change.at_s, is_trigger, is_decoy), []).append(change.text)
     return [
-        ReleaseEvent(at_s, tuple(settings), not is_decoy and at_s == incident_start_s, is_decoy)
-        for (at_s, is_decoy), settings in groups.items()
+        ReleaseEvent(at_s, tuple(settings), is_trigger, is_decoy)
+        for (at_s, is_trigger, is_decoy), settings in groups.items()
     ]
 
 

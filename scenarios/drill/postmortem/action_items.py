@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 import msgspec
 
 from scenarios.drill.actions import Verb
-from scenarios.drill.debrief import rate_setting, was_clean_with
+from scenarios.drill.debrief import list_releases, rate_setting, was_clean_with
 from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import Assessment
@@ -168,11 +168,23 @@ def _responder_changes(facts: IncidentFacts, settings: Iterable[str], in_effect:
         assessment = _assessment(facts, setting)
         if assessment in (Assessment.NEEDLESS, Assessment.HARMFUL):
             yield FollowUp("mitigate", f"Revert {setting}: the change was {assessment}.")
+        elif decoy := _rolled_back_decoy(facts, setting):
+            yield FollowUp("mitigate", f"Decide whether to release {decoy} again: it did not cause the incident.")
+        elif (warning := _explain_harm(facts, setting, in_effect)) and not was_clean_with(facts.log, setting):
+            yield FollowUp("mitigate", f"Decide whether to keep {setting}. {warning}")
         elif assessment is None:
             yield FollowUp("mitigate", f"Decide whether to keep {setting}: its effect on its own was not measured.")
         else:
-            text = f"Set {setting}. {_explain_harm(facts, setting, in_effect)}".strip()
-            yield FollowUp("mitigate", text, done=True, settings=(setting,))
+            yield FollowUp("mitigate", f"Set {setting}. {warning}".strip(), done=True, settings=(setting,))
+
+
+def _rolled_back_decoy(facts: IncidentFacts, setting: str) -> str:
+    """Return the unrelated release that a change of the responder rolled back, or ""."""
+    if _assessment(facts, setting) is not Assessment.ROLLBACK:
+        return ""
+    released = _unmitigated_setting(facts, setting.partition("=")[0])
+    is_decoy = any(release.is_unrelated and released in release.settings for release in list_releases(facts.log))
+    return released if is_decoy else ""
 
 
 def _missing_fix(facts: IncidentFacts, accounted_for: set[str]) -> Iterator[FollowUp]:

@@ -171,7 +171,7 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
         items += [
             f"Total: {facts.meter.describe(impacted)}",
             f"Duration: {format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
-            f"Extent: {len(impacted)} of {measured} of requests during the incident ({format_batches(impacted)})",
+            f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
         if facts.meter == ImpactMeter() and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
@@ -198,8 +198,8 @@ def _trigger(facts: IncidentFacts) -> Iterator[str]:
         items += [f"{facts.format_time(first.began_s + fault.after_s)}: {fault.text}" for fault in first.truth.faults]
         texts = {tuple(fault.text for fault in batch.truth.faults) for batch in facts.faulted_batches}
         if later:
-            recurrence = "Recurred" if len(texts) == 1 else "Recurred, with variations,"
-            items.append(f"{recurrence} in {format_batches(later)}")
+            recurrence = "The same faults" if len(texts) == 1 else "Similar faults"
+            items.append(f"{recurrence} recurred in {format_batches(later)}")
     items += [
         f"{facts.format_time(remark.at_s)}: the instructor injected an additional fault: {remark.text}"
         for remark in facts.log.remarks

@@ -56,7 +56,7 @@ def test_resolved_incident_has_its_impact_trigger_detection_and_times() -> None:
     found = sections(build_drill("..✖✖✓✓", *GOOD_RESPONSE, trainee="Ann"))
     assert "**Responder:** Ann\n- **Status:** resolved" in found[""]
     assert "- Total: 30 orders charged twice\n- Duration: 25 s, from T−0:03 to T+0:22\n" in found["Impact"]
-    assert f"- T−0:02: {FAULT}\n- Recurred in batches 4–6" in found["Trigger"]
+    assert f"- T−0:02: {FAULT}\n- The same faults recurred in batches 4–6" in found["Trigger"]
     assert "CustomerErrors fired: errors: 15\n- Time to detect: 3 s after" in found["Detection"]
     assert [result.removesuffix(" after the page") for _, result in rows(found["Response times"])] == [
         "6 s",
@@ -108,7 +108,7 @@ def test_status_follows_the_last_batches(pattern: str, status: str, is_ongoing: 
 def test_unserved_requests_and_invalid_batches_are_stated() -> None:
     impact = sections(build_drill("..✖!½"))["Impact"]
     assert "Total: 15 orders charged twice, at worst 50% of requests served" in impact
-    assert "Extent: 2 of 2 batches of requests during the incident (batches 3, 5)" in impact
+    assert "Extent: 2 of 2 batches of requests since the incident began (batches 3, 5)" in impact
     assert "Not counted: 1 run without a valid result (batch 4)" in impact
 
 
@@ -170,9 +170,11 @@ def test_triggering_releases_are_named_with_their_ids() -> None:
     drill = build_drill("..✖✖", slug="hll-bad-merge")
     before, after = (batch.settings for batch in drill.log.batches[1:3])
     changed = [f"{name}={value}" for name, value in after.items() if before[name] != value]
+    changed = [setting for setting in changed if drill.log.plan.release_id(setting) in drill.log.plan.trigger_releases]
     assert changed
     trigger = sections(drill)["Trigger"]
     assert all(f"{drill.log.plan.release_id(setting)}: {setting}" in trigger for setting in changed)
+    assert trigger.count("rel-") == len(changed)
 
 
 def test_score_table_adds_up_to_the_total() -> None:
@@ -206,6 +208,21 @@ def test_needless_change_is_to_be_reverted() -> None:
     drill = build_drill("..✖✖✓✓", (2, Verb.MITIGATE, "watchdog=on"), *GOOD_RESPONSE)
     (item,) = (item for item in follow_ups(drill) if "watchdog" in item.text)
     assert (item.done, item.text.split()[0]) == (False, "Revert")
+
+
+def test_rollback_that_worsens_the_impact_is_not_listed_as_done() -> None:
+    drill = build_drill("..✖✖½", (25, Verb.MITIGATE, "fingerprint=on"), slug="idempotency-key-collision")
+    assert [item.done for item in follow_ups(drill) if "fingerprint=on" in item.text] == [False]
+
+
+def test_rolled_back_decoy_release_is_to_be_reconsidered() -> None:
+    drill = build_drill("..✖✖", (10, Verb.MITIGATE, "ttl_ms=1000"))
+    batches = list(drill.log.batches)
+    batches[1:3] = (replace(batch, settings=batch.settings | {"ttl_ms": "2000"}) for batch in batches[1:3])
+    drill = with_log(drill, plan=replace(drill.log.plan, releases=(Release(2, "ttl_ms=2000"),)), batches=tuple(batches))
+    assert [(item.done, "ttl_ms=2000" in item.text) for item in follow_ups(drill) if "ttl_ms" in item.text] == [
+        (False, True)
+    ]
 
 
 def test_setting_from_a_release_completes_an_item() -> None:
