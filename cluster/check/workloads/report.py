@@ -30,7 +30,7 @@ _SUMMARIES = {
     "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
     "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
     "uncommitted-offset": "key {key} lists committed offset {offset}, but no commit was above {highest}",
-    "internal": "a transaction read {value} from key {key}, but its own writes up to that read were {own_writes}",
+    "internal": "a transaction read {value} from key {key}, which contradicts its own earlier writes: {own_writes}",
     "never-written": "a read of key {key} returned {element}, which no transaction wrote",
     "incompatible-order": "two reads of key {key} have different elements at index {index}: {elements}",
     "reordered-appends": "one transaction appended {missing} and then {element} to key {key}, "

@@ -30,9 +30,9 @@ from cluster.check.workloads.txn.graph import (
 )
 from cluster.check.workloads.values import value_of
 
-# The work limit, in visited vertices: a multiple of each component's size, plus a reserve that all components share.
-_VISITS_PER_VERTEX = 2
-_VISITS_RESERVE = 300_000
+# The work limit, in visited vertices and edges: a multiple of each component's size, plus a reserve that all components share.
+_VISITS_PER_VERTEX = 8
+_VISITS_RESERVE = 1_000_000
 
 Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
 _WRITES = dict.fromkeys((WW, PROCESS, REALTIME), 0)
@@ -131,7 +131,7 @@ class _CycleSearch:
         for _ in range(length_max):
             following: list[int] = []
             for vertex in frontier:  # grows while it is read, because a junction adds nothing to the length
-                self._visits_left -= 1
+                self._visits_left -= 1 + len(product[vertex])
                 for target in product[vertex]:
                     if target == goal:
                         return [*_trace_back(parents, vertex), goal]

@@ -85,7 +85,10 @@ def _report_incompatible(key: Hashable, read: Read, longest: Read, log: AnomalyL
 
 def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
     """Yield the reads that precede their transaction's appends. Report reads that contradict those appends."""
+    reported = None
     for read in history.reads:
+        if read.reader is reported:
+            continue
         appends = read.reader.writes.get(history.key)
         if appends is None:
             yield read
@@ -95,6 +98,7 @@ def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
         if prefix + earlier != read.value or any(history.writers.get(element) is read.reader for element in prefix):
             details = {"key": value_of(history.key), "value": _to_json(read.value), "own_writes": _to_json(earlier)}
             log.add("internal", read.reader.operation, **details)
+            reported = read.reader
         elif not earlier:
             yield read
 

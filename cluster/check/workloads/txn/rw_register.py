@@ -61,12 +61,10 @@ def _external_reads(history: KeyHistory, log: AnomalyLog) -> Iterator[Read]:
     for read in history.reads:
         reader = read.reader
         if read.own_writes or history.writers.get(read.value) is reader:
-            earlier = reader.writes[key][: read.own_writes]
-            if earlier[-1:] != [read.value]:
-                own_writes = [value_of(value) for value in earlier]
-                log.add(
-                    "internal", reader.operation, key=value_of(key), value=value_of(read.value), own_writes=own_writes
-                )
+            latest = [reader.writes[key][read.own_writes - 1]] if read.own_writes else []
+            if latest != [read.value]:
+                details = {"value": value_of(read.value), "own_writes": [value_of(value) for value in latest]}
+                log.add_once((key, reader), "internal", reader.operation, key=value_of(key), **details)
             continue
         if previous is not None and previous.reader is reader:
             if previous.value == read.value:

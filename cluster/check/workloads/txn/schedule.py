@@ -38,7 +38,7 @@ class _Events:
     """The events of a history and their constraints. A *slot* is a key or a lock.
 
     Attributes:
-        reads: The slots that each event reads.
+        reads: The slots that each event reads, as an ordered set.
         writes: For each event, the slots that it writes, with the number of readers of the new version.
         initial_readers: The number of readers of each slot's initial version.
         deadlines: The position by which each event has probably happened. The search tries earlier events first.
@@ -52,7 +52,7 @@ class _Events:
         self.successors: list[list[int]] = [
             [] for _ in range(self._commit_offset + transactions if is_snapshot else nodes)
         ]
-        self.reads: dict[int, list[int]] = {}
+        self.reads: dict[int, dict[int, None]] = {}
         self.writes: dict[int, list[tuple[int, int]]] = {}
         self.initial_readers: list[int] = []
         self.deadlines = [0] * len(self.successors)
@@ -80,14 +80,14 @@ class _Events:
         self.initial_readers += [len(unordered.readers.get(None, ())), 0]
         for readers in unordered.readers.values():
             for reader in readers:
-                self.reads.setdefault(reader.node, []).append(slot)
+                self.reads.setdefault(reader.node, {})[slot] = None
         for writer in unordered.writers:
             readers = unordered.readers.get(writer, [])
             commit = writer.node + self._commit_offset
             self.writes.setdefault(commit, []).append((slot, len(readers)))
             if commit != writer.node:
                 self.writes.setdefault(writer.node, []).append((lock, 1))
-                self.reads.setdefault(commit, []).append(lock)
+                self.reads.setdefault(commit, {})[lock] = None
             if readers and self.deadlines[writer.node] == NEVER:
                 self._set_deadline(writer.node, min(reader.operation.completed_at for reader in readers))
 
