@@ -229,13 +229,20 @@ class CheckOptions(NamedTuple):
     consistency: tuple[str, ...] = ()
 
 
+class _RecordedRun(NamedTuple):
+    """The workload and consistency models that a recording names. Both are empty for the built-in lab."""
+
+    workload: str = ""
+    consistency: tuple[str, ...] = ()
+
+
 class _Input(NamedTuple):
     """An opened history. `skipped` is filled as the entries are read."""
 
     path: str
     entries: Iterator[HistoryEntry]
     skipped: SkipReasons
-    is_recording: bool
+    recording: _RecordedRun | None
     parser: Iterator[HistoryEntry]  # the source of `entries`
 
     def close(self) -> None:
@@ -263,14 +270,16 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
     try:
         skipped = SkipReasons()
         with _without_garbage_collection():
-            parser, is_recording = _read_entries(history, options.format, skipped)
+            parser, recording = _read_entries(history, options.format, skipped)
+        if not options.workload and recording is not None and recording.workload in WORKLOADS:
+            options = options._replace(workload=recording.workload)
         records = parser
         if options.workload:
             is_workload = options.workload != _REGISTER_WORKLOAD
         else:
             is_workload, records = peek_is_workload(records)
         check = _check_workload if is_workload else _check_registers
-        return check(_Input(history, records, skipped, is_recording, parser), options, progress, started)
+        return check(_Input(history, records, skipped, recording, parser), options, progress, started)
     except (Malformed, TextDecodeError) as error:
         raise UsageError(f"{source}:{error.line}: {error.reason}") from None
     except MemoryError:
@@ -296,7 +305,8 @@ def _check_workload(
         workload = options.workload or detect_workload(operations)
         _reject_unused_options(history.source, workload, options)
         progress.report_checking(len(operations))
-        result = check_workload(workload, operations, options.consistency)
+        recorded_models = history.recording.consistency if history.recording else ()
+        result = check_workload(workload, operations, options.consistency or recorded_models)
     progress.end()
     elapsed_ms = round((time.perf_counter() - started) * 1_000, 3)
     report = WorkloadReport(workload, len(operations), result, dict(history.skipped), elapsed_ms)
@@ -321,7 +331,7 @@ def _check_registers(
     with _without_garbage_collection():
         operations = _load_registers(history, options, progress)
     # A lab begins with an empty store.
-    initial = None if history.is_recording and options.initial == UNSTATED else options.initial
+    initial = None if history.recording is not None and options.initial == UNSTATED else options.initial
     result = check_history(operations, options.steps, initial, progress.checker_callback(operations.count))
     progress.end()
     elapsed_ms = round((time.perf_counter() - started) * 1_000, 3)
@@ -363,7 +373,8 @@ def _report_width() -> int:
 def _load_registers(history: _Input, options: CheckOptions, progress: Progress) -> Operations:
     records = history.entries
     skipped = history.skipped
-    if not history.is_recording and Path(history.path).is_file():  # a regular file can be reread if the fast path fails
+    # A regular file can be reread if the fast path fails.
+    if history.recording is None and Path(history.path).is_file():
         operations = build_operations_streaming(progress.track_reading(records), options.model, skipped)
         if operations is not None:
             return operations
@@ -373,15 +384,17 @@ def _load_registers(history: _Input, options: CheckOptions, progress: Progress) 
     return build_operations(progress.track_reading(records), options.model, skipped)
 
 
-def _read_entries(history: str, format_name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
-    """Return a history's records and whether it is a lab recording. The text is freed after the last record."""
+def _read_entries(
+    history: str, format_name: str, skipped: SkipReasons
+) -> tuple[Iterator[HistoryEntry], _RecordedRun | None]:
+    """Return a history's records and, for a recording, its run. The text is freed after the last record."""
     if Path(history).is_dir():
         inside = next(
             (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
         )
         raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
     if history != "-" and starts_with(history, MARK):
-        return iter(_read_recording(history, skipped)), True
+        return _read_recording(history, skipped)
     data = read_input(history, HISTORY_BYTES_MAX, LineLimits().check)
     if data.startswith(MARK):
         if history == "-" or not Path(history).is_file():
@@ -389,7 +402,7 @@ def _read_entries(history: str, format_name: str, skipped: SkipReasons) -> tuple
         raise UsageError(f"{history} is a compressed recording: decompress it first")
     if data.startswith(_JEPSEN_MAGIC):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
-    return entries(_decode(data, format_name), format_name, skipped), False
+    return entries(_decode(data, format_name), format_name, skipped), None
 
 
 def _decode(data: bytes, format_name: str) -> str:
@@ -407,13 +420,16 @@ def _decode(data: bytes, format_name: str) -> str:
         raise
 
 
-def _read_recording(path: str, skipped: SkipReasons) -> list[HistoryEntry]:
-    """Return the client history of a recording. Record numbers serve as line numbers."""
+def _read_recording(path: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], _RecordedRun]:
+    """Return the client history and the run of a recording. Record numbers serve as line numbers."""
     from cluster.session.playback import Recording
+    from cluster.telemetry.events import LabOpened
 
     with closing(Recording(path)) as recording:
         if recording.history_gaps:
             raise UsageError(f"{recording.damage_warning}: a history with gaps cannot be checked")
         if recording.damage_warning:
             print(f"faultline: {recording.damage_warning}", file=sys.stderr)
-        return list(jsonl.entries_of_recording(recording.history(), skipped))
+        first = recording.event(0) if recording.count else None
+        run = _RecordedRun(first.workload, first.consistency) if isinstance(first, LabOpened) else _RecordedRun()
+        return iter(list(jsonl.entries_of_recording(recording.history(), skipped))), run

@@ -94,7 +94,7 @@ def summarize_anomaly(anomaly: Anomaly) -> str:
     if anomaly.cycle:
         kind = anomaly.name.removesuffix("-realtime").removesuffix("-process")
         return f"{name}: {_CYCLE_SUMMARIES[kind]} among {len(anomaly.cycle):,} transactions"
-    details = {field: format_value(value) for field, value in anomaly.details.items()}
+    details = {field: format_value(value, _VALUE_CHARS_MAX) for field, value in anomaly.details.items()}
     on_key = f" in key {details['key']}" if "key" in details else ""
     summary = _SUMMARIES[anomaly.name].format(**details, on_key=on_key)
     if anomaly.details.get("indefinite"):

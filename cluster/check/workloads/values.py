@@ -64,4 +64,7 @@ def format_value(value: Any, chars_max: int = _SHOWN_CHARS_MAX) -> str:
     text = json.dumps(value, ensure_ascii=False)
     if len(text) <= chars_max:
         return text
-    return f"{text[: chars_max // 3]} ... {text[-(chars_max // 2) :]}"
+    head = text[: chars_max // 3]
+    tail = text[-(chars_max // 2) :]
+    # Cut between elements where possible: part of a number would look like another number.
+    return f"{head.rpartition(' ')[0] or head} ... {tail.partition(' ')[2] or tail}"

@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from cluster.session.journal import Journal
@@ -154,14 +155,24 @@ def test_control_characters_in_a_witness_are_masked(tmp_path: Path, capsys: Capt
     assert not set(capsys.readouterr().out) & set("\x1b\x07\x9b")
 
 
-def test_recording_of_a_workload_is_checked(tmp_path: Path, capsys: Capture) -> None:
-    path = str(tmp_path / "own.flt")
-    journal = Journal(path, pytest.fail)
-    journal.write(opened())
-    records = [("invoke", "broadcast", "7"), ("ok", "broadcast", "7"), ("invoke", "read", "null"), ("ok", "read", "[]")]
-    for at_us, (kind, f, value) in enumerate(records):
-        fields: dict[str, Any] = {"kind": kind, "f": f, "value": (value,), "is_final": f == "read"}
+def write_recording(path: Path, operations: list[tuple[str, Any, Any]], **run_fields: Any) -> str:
+    journal = Journal(str(path), pytest.fail)
+    journal.write(msgspec.structs.replace(opened(), **run_fields))
+    for at_us, record in enumerate(map(json.loads, json_history(*operations).splitlines())):
+        fields = {"kind": record["type"], "f": record["f"], "value": (json.dumps(record["value"]),)}
         journal.write_history(HistoryLine(at_us=at_us, process=1, key="", node="n0", is_json=True, **fields))
     journal.close()
+    return str(path)
+
+
+def test_recording_names_its_workload(tmp_path: Path, capsys: Capture) -> None:
+    path = write_recording(tmp_path / "own.flt", [("add", 7, 7), ("read", None, 0)], workload="pn-counter")
     assert run(["check", path, "--json"]) == 1
-    assert json.loads(capsys.readouterr().out)["anomalies"][0]["details"]["elements"] == [7]
+    assert json.loads(capsys.readouterr().out)["workload"] == "pn-counter"
+
+
+def test_recording_sets_the_default_consistency_models(tmp_path: Path) -> None:
+    stale_read = [("txn", [step], [step]) for step in (["w", 1, 1], ["r", 1, None])]
+    path = write_recording(tmp_path / "own.flt", stale_read, workload="txn-rw-register", consistency=("serializable",))
+    assert run(["check", path]) == 0
+    assert run(["check", path, "--consistency", "strict-serializable"]) == 1

@@ -30,7 +30,7 @@ from cluster.check.workloads.txn.graph import (
 )
 from cluster.check.workloads.values import value_of
 
-# The work limit, in visited vertices and edges: a multiple of each component's size, plus a reserve that all components share.
+# The work limit, in vertices and edges visited: a multiple of each component's size, plus a shared reserve.
 _VISITS_PER_VERTEX = 8
 _VISITS_RESERVE = 1_000_000
 

@@ -13,6 +13,7 @@ from cluster.check.formats.entry import Malformed
 from cluster.check.workloads.history import Operation
 from cluster.check.workloads.result import Reason, Verdict
 from cluster.check.workloads.unique_ids import check_unique_ids
+from cluster.check.workloads.values import format_value
 from tests.cluster.check.workloads.notation import (
     Call,
     anomaly_names,
@@ -90,6 +91,10 @@ def test_history_without_a_proven_anomaly(workload: str, calls: list[Call], reas
 def test_value_of_another_workload_is_rejected(workload: str, call: Call) -> None:
     with pytest.raises(Malformed):
         check(workload, build_history([call]))
+
+
+def test_long_list_is_abbreviated_between_elements() -> None:
+    assert format_value(list(range(1_000, 1_100)), 30) == "[1000, ... 1098, 1099]"
 
 
 def test_too_many_ids_make_the_verdict_unknown() -> None:
