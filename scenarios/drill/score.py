@@ -56,6 +56,7 @@ class CustomerImpact(msgspec.Struct, frozen=True):
         violations: The total number of violations.
         unmitigated_violations: The violations of one unmitigated batch.
         preventable_share: The mean impact of the batches in `preventable_batches`, relative to an unmitigated batch.
+            Under rules 2, that of the last batch if the drill ended unrecovered before any batch was preventable.
     """
 
     violations: int = msgspec.field(name="count")

@@ -68,8 +68,9 @@ def _assess_known_value(log: DrillLog, record: ActionRecord, earlier: Sequence[A
         return Assessment.REPEATED
     if not any(batch.settings.get(name) == value for batch in log.batches if batch.ended_s <= record.at_s):
         return None
-    released = any(batch.settings.get(name) != value for batch in log.batches if batch.began_s <= record.at_s)
-    return Assessment.ROLLBACK if own or released else Assessment.REPEATED
+    latest = [batch for batch in log.batches if batch.began_s <= record.at_s][-1:]
+    was_released = any(batch.settings.get(name) != value for batch in latest)
+    return Assessment.ROLLBACK if own or was_released else Assessment.REPEATED
 
 
 def _change_of(record: ActionRecord) -> str:

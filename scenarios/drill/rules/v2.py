@@ -159,7 +159,10 @@ def _lateness(code: Reason, part: str, points: float, event: str, elapsed_s: flo
 
 
 def _customer_impact(log: DrillLog) -> CustomerImpact:
-    shares = [relative_impact(log, batch) for batch in preventable_batches(log)]
+    batches = preventable_batches(log)
+    if not batches and recovered_since(log.valid_affected) is None:
+        batches = log.valid_affected[-1:]  # its impact is assumed to continue
+    shares = [relative_impact(log, batch) for batch in batches]
     violations = sum(batch.violations for batch in log.valid_affected)
     return CustomerImpact(violations, log.unmitigated_violations, round(fmean(shares), 3) if shares else 0.0)
 

@@ -126,10 +126,11 @@ def test_early_burst_of_updates_does_not_cover_a_later_silence() -> None:
     assert losses(build_log("x" * 19 + "..", f"{late_fix}; {burst}"))[Reason.LATE_UPDATE] == 1.5
 
 
-def test_rollback_of_a_release_is_free() -> None:
-    log = build_log(FIXED_IN_TIME, f"{GOOD}; at 30 mitigate ttl_ms 1000")
+@pytest.mark.parametrize(("value", "expected"), [("1000", Assessment.ROLLBACK), ("500", Assessment.REPEATED)])
+def test_rollback_or_repetition_of_a_release_is_free(value: str, expected: Assessment) -> None:
+    log = build_log(FIXED_IN_TIME, f"{GOOD}; at 30 mitigate ttl_ms {value}")
     released = (replace(batch, settings=batch.settings | {"ttl_ms": "500"}) for batch in log.batches[1:])
-    assert assessments(replace(log, batches=(log.batches[0], *released))) == [Assessment.ROLLBACK, Assessment.HELPFUL]
+    assert assessments(replace(log, batches=(log.batches[0], *released))) == [expected, Assessment.HELPFUL]
 
 
 def test_measured_harmful_change_costs_more_than_a_needless_one() -> None:
