@@ -18,7 +18,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from cluster.core.errors import UsageError
+from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.catalog import pack_directory
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.driver import ResultCallback
@@ -135,6 +136,8 @@ class IncidentDriver:
             return BatchResult(
                 batch.number, batch.affected, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
             )
+        if outcome.error and pack_directory(self._spec.slug) is not None:
+            self._report_pack_error(outcome)
         share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.affected else 1.0
         truth = await asyncio.to_thread(self._find_truth, outcome) if batch.affected else GroundTruth()
         return BatchResult(
@@ -150,6 +153,13 @@ class IncidentDriver:
             share,
             truth=truth,
         )
+
+    def _report_pack_error(self, outcome: Outcome) -> None:
+        """Report a failed run of a pack, which is usually a bug in its code. End a drill that has no action yet."""
+        message = f"{self._spec.slug}: {outcome.error}"
+        if not self._journal.actions:
+            raise EnvironmentFailed(message)
+        self._journal.announce(message)
 
     def _find_truth(self, outcome: Outcome) -> GroundTruth:
         """Return the facts of an affected batch. Only the plan knows which releases caused the incident."""

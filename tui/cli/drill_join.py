@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform import controlling_terminal
 from cluster.text.plaintext import mask_controls
-from scenarios.catalog import load_incident, load_specs
+from scenarios.catalog import command_argument, load_incident, load_specs, pack_directory
 from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
 from scenarios.drill.checkpoints import claim_checkpoint
 from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
@@ -65,6 +65,11 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
 
     The invitation does not name the incident. It holds a seed that selects it, searched for from `first_seed` upwards.
     """
+    if pack_directory(slug) is not None:  # no seed selects it
+        raise UsageError(
+            f"an invitation can name only a built-in incident: have the trainee run `faultline drill "
+            f"{command_argument(slug)}`, then use `faultline drill --join instructor`"
+        )
     load_incident(slug)
     seed = seed_for(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
