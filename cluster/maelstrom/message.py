@@ -14,6 +14,8 @@ from cluster.core.types import Micros
 
 LINE_BYTES_MAX: Final = 4 * 1024 * 1024
 TYPE_CHARS_MAX: Final = 64
+# For bodies that services and checkers process, which they do recursively.
+NESTING_MAX: Final = 100
 _QUOTED_CHARS_MAX = 80
 
 Body = dict[str, Any]
@@ -110,19 +112,34 @@ def build_line(src: str, dest: str, body: Any) -> bytes:
 
 
 def raw_body(message: Message) -> bytes:
-    """Return the JSON text of the body."""
-    return bytes(_decode_raw_envelope(message.line).body)
+    """Return the JSON text of the body, or the whole line if that is nested too deeply to find the body."""
+    try:
+        return bytes(_decode_raw_envelope(message.line).body)
+    except RecursionError:
+        return message.line
 
 
 def decode_body(message: Message) -> Body:
     """Return the body. Raise `InvalidMessage` unless it is an object with a string `type`."""
     try:
-        body = msgspec.json.decode(raw_body(message))
+        body = msgspec.json.decode(message.line)["body"]
     except UNDECODABLE as error:
         raise InvalidMessage(f"cannot decode the body for {message.dest}: {error}") from None
     if not isinstance(body, dict) or not message.type:
         raise InvalidMessage(f'the body for {message.dest} has no "type": {quote(raw_body(message))}')
+    if message.line.count(b"[") + message.line.count(b"{") > NESTING_MAX and _is_nested_too_deeply(body):
+        raise InvalidMessage(f"the body for {message.dest} is nested more than {NESTING_MAX} levels deep")
     return body
+
+
+def _is_nested_too_deeply(value: Any) -> bool:
+    level = [value]
+    for _ in range(NESTING_MAX):
+        children = (child for parent in level for child in (parent.values() if type(parent) is dict else parent))
+        level = [child for child in children if type(child) is list or type(child) is dict]
+        if not level:
+            return False
+    return True
 
 
 def canonical_json(value: Any) -> str:

@@ -71,7 +71,7 @@ class MessageLog:
         """Remember a request, and return the ID of the request that the message responds to, or 0."""
         header = message.header
         if type(header.msg_id) is int:
-            self._requests[message.src, header.msg_id] = (message.id, self._clock.lab_us)
+            self._requests[message.src[:TYPE_CHARS_MAX], header.msg_id] = (message.id, self._clock.lab_us)
         if type(header.in_reply_to) is not int:
             return 0
         request, sent_us = self._requests.pop((message.dest, header.in_reply_to), (0, 0))

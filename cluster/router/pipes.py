@@ -34,7 +34,7 @@ class NodePipes:
         for descriptor in (self.stdin, self.stdout, self.stderr):
             os.set_blocking(descriptor, False)
         self.splitter = LineSplitter()
-        self.is_connected = True  # stdin and stdout are open
+        self.is_connected = True  # stdin is open
         self.flooding_until_us: Micros = 0
         self._writes: deque[tuple[Micros, bytes]] = deque()  # the newest writes, which may be unread
         self._writes_bytes = 0
@@ -69,11 +69,10 @@ class NodePipes:
         unread = b"".join(data for _, data in self._writes)[-unread_bytes:]
         return unread.count(b"\n"), now_us - self._writes[0][0]
 
-    def disconnect(self) -> None:
-        """Close stdin and stdout. The process may still write to stderr."""
+    def close_stdin(self) -> None:
         self.is_connected = False
-        for descriptor in (self._stdin_read, self.stdin, self.stdout):
-            os.close(descriptor)
+        os.close(self._stdin_read)
+        os.close(self.stdin)
 
 
 def read_available(descriptor: int, bytes_max: int = READ_BYTES_MAX) -> bytes | None:

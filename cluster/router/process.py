@@ -227,6 +227,11 @@ class Router:
         self._engine.forget_process(node)
 
     def _disconnect(self, pipes: NodePipes) -> None:
+        """Close a process's stdin and stdout. It may still write to stderr."""
+        self._stop_routing(pipes)
+        os.close(pipes.stdout)
+
+    def _stop_routing(self, pipes: NodePipes) -> None:
         node = pipes.node
         if node not in self._throttled:
             self._selector.unregister(pipes.stdout)
@@ -234,7 +239,7 @@ class Router:
             self._selector.unregister(pipes.stdin)
         self._throttled.discard(node)
         self._blocked.discard(node)
-        self._pipes.pop(node).disconnect()
+        self._pipes.pop(node).close_stdin()
         self._engine.disconnect(node)
 
     def _write_input(self) -> None:
@@ -328,7 +333,7 @@ class Router:
         self._selector.unregister(self._listener.fileno())
         self._selector.unregister(self._supervisor.fileno())
         for pipes in list(self._pipes.values()):
-            self._disconnect(pipes)
+            self._stop_routing(pipes)  # stdout stays open, so that the logs do not end with a broken pipe
         deadline_us = now_us() + _SHUTDOWN_US
         while self._logging and now_us() < deadline_us:
             self._handle_ready((deadline_us - now_us()) / SECOND)

@@ -53,11 +53,13 @@ class OwnExecutor(CommandExecutor):
         phase = self._lab.phase
         if phase == RUNNING or isinstance(command, model.Keep):
             return
+        if phase == FINISHED and isinstance(command, model.Get | own.Send):
+            return
         if phase not in (FINISHING, FINISHED):
             raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
         if isinstance(command, own.Finish):
             raise Needless("the run has already finished")
-        raise UsageError("the run has finished: start a new one to run more commands")
+        raise UsageError("the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run")
 
     def _check_client_operation(self, command: model.Put | model.Get) -> None:
         workload = self._lab.options.workload
@@ -80,7 +82,7 @@ class OwnExecutor(CommandExecutor):
         response = await pending
         if not response.is_ok:
             raise UsageError(response.text)
-        if not isinstance(command, own.Break | own.ClearRules):
+        if not isinstance(command, own.Break | own.ClearRules) and self._lab.phase != FINISHED:
             text = response.text if isinstance(command, own.MessageCommand) else command.canonical()
             self._lab.event_hub.emit(Intervened(now_us(), text[:300], issuer))
         return response.text

@@ -17,7 +17,7 @@ from cluster.telemetry.history_json import decode_json_value
 
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
-VALUE_BYTES_MAX = 256 * 1024 * 1024
+VALUE_BYTES_MAX = 128 * 1024 * 1024
 _OUTCOMES: dict[str, Outcome] = {"ok": "ok", "fail": "fail", "info": "info"}
 
 

@@ -112,6 +112,7 @@ def test_stalled_receiver_loses_messages_instead_of_blocking_the_sender():
         (b'{"src":"n0","dest":"lin-kv","body":{}}', 'no "type"'),
         (b'{"src":"x","dest":"lin-kv","body":{"type":"read","key":1}}', "unknown src"),
         (b'{"src":"n0","dest":"c0","body":{"type":"init_ok"}}', "no request pending"),
+        (b'{"src":"n0","dest":"lin-kv","body":{"type":"read","key":' + b"[" * 101 + b"]" * 101 + b"}}", "nested"),
         (None, "4 MiB"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
