@@ -112,12 +112,19 @@ def test_broken_run_pages_and_fixed_run_does_not(card: IncidentSpec, real_runs: 
     ] == []
 
 
+# One client's flood makes up most of these logs, and any line of it is valid evidence.
+FLOODED_LOGS = ("rate-limit-bypass", "token-bucket-burst")
+
+
 @each_pair
 def test_broken_run_has_drill_evidence_details_and_impact(card: IncidentSpec, real_runs: RealRuns) -> None:
     outcome = real_runs.outcome(card.slug, "broken")
     truth = find_ground_truth(card, outcome)
     visible_lines = observe_run(Path(outcome.run_dir), card).lines
-    assert 2 <= sum(map(len, truth.evidence.values())) < len(visible_lines) / 2
+    evidence_lines = sum(map(len, truth.evidence.values()))
+    assert 2 <= evidence_lines < len(visible_lines)
+    if card.slug not in FLOODED_LOGS:
+        assert evidence_lines < len(visible_lines) / 2
     assert truth.examples
     assert truth.impact
     assert card.drill.detail is not None
