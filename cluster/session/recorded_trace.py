@@ -12,6 +12,7 @@ from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import is_node_id
 from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
+from cluster.telemetry.traffic import OWN
 from cluster.text.escaping import quote_path
 
 END_OF_TIME_US: Final = 1 << 62
@@ -21,13 +22,17 @@ _TEXT_FIELDS: Final = ("role", "vote", "leader")
 def load_recorded_run(recording: Recording) -> RecordedRun:
     """Build the run that the debugger inspects. Raise `UsageError` if the trace is missing or invalid."""
     name = recording.path
+    opened = recording.event(0)
+    assert isinstance(opened, LabOpened), "`Recording` checks the first event"
+    if opened.kind == OWN:
+        raise UsageError(
+            f"{name} is a run of your own nodes; to view its messages: faultline replay {quote_path(name)}"
+        )
     if not recording.has_turns:
         raise UsageError(
             f'{name} contains no messages (record them with ":messages on"); '
             f"to view its events: faultline replay {quote_path(name)}"
         )
-    opened = recording.event(0)
-    assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     # `over`: the lab has ended, so the trace is never trimmed.
     run = RecordedRun(opened, over=True)
     for event in recording.events(1, recording.count):

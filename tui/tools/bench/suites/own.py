@@ -47,7 +47,7 @@ class _Run(msgspec.Struct):
 
 async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
     names = tuple(f"n{number}" for number in range(nodes))
-    command = tuple(map(os.fsencode, (sys.executable, "-I", _NODE, mode)))
+    command = tuple(map(os.fsencode, (sys.executable, "-I", str(_NODE), mode)))
     session = await LiveSession.open(
         LabSpec(
             nodes=nodes,
