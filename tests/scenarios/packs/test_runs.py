@@ -82,3 +82,16 @@ def test_matrix_saves_its_results_in_the_pack():
 def test_scaffold_has_the_expected_verdicts(command):
     result = faultline(command, str(write_template("shop")), "--seed", "7")
     assert result.returncode == 0, result.stdout + result.stderr
+
+
+@pytest.mark.exhaustive
+def test_drill_of_a_crashing_pack_stops_with_the_location():
+    line = edit(write_template("shop") / "orders.py", "ledger.count + 1", "1 / 0")
+    Path("script").write_text("at 1 ack\n")
+    result = faultline("drill", "./shop", "--script", "script")
+    assert result.returncode == 4
+    assert f"shop/orders.py:{line}: ZeroDivisionError" in result.stderr
+
+
+def test_invitation_to_a_drill_of_a_pack_is_rejected():
+    assert run(["drill", str(write_template("shop")), "--join", "instructor"]) == 2
