@@ -81,7 +81,7 @@ SECTIONS = {
     "Recordings and histories": {
         "replay": "Replay a recording, with pause, step and seek.",
         "export": "Export a recording as JSON Lines.",
-        "check": "Check a client history for linearizability.",
+        "check": "Check client histories for consistency anomalies.",
     },
     "Setup and tools": {
         "doctor": "Check this machine for missing requirements.",
