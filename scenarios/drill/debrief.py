@@ -24,7 +24,6 @@ from scenarios.drill.log import (
     BatchResult,
     DrillLog,
     current_pins,
-    format_violations,
 )
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import (
@@ -200,16 +199,6 @@ class ObservedEffect(NamedTuple):
     served_after: float = 1.0
 
     @property
-    def description(self) -> str:
-        """The effect as text, such as `7 → 0 violations`, with the served shares if either is low."""
-        if self.after is None:
-            return "effect unknown: no requests ran after the change"
-        if self.before is None:
-            return f"{format_violations(self.after)} afterwards{self._served(f'{self.served_after:.0%}')}"
-        served = self._served(f"{self.served_before:.0%} → {self.served_after:.0%}")
-        return f"{self.before} → {format_violations(self.after)}{served}"
-
-    @property
     def helped(self) -> bool | None:
         """Whether the change helped; None if unknown or unchanged. A change that stops serving requests did not."""
         if self.before is None or self.after is None:
@@ -222,9 +211,6 @@ class ObservedEffect(NamedTuple):
             if self.after < self.before or (more_served > SERVED_TOLERANCE and self.served_before < SERVED_MIN)
             else None
         )
-
-    def _served(self, shares: str) -> str:
-        return f", {shares} served" if min(self.served_before, self.served_after) < SERVED_MIN else ""
 
 
 class ChangeGroup(NamedTuple):

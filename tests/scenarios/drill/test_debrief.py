@@ -67,24 +67,23 @@ def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "told", "helped"),
+    ("before", "after", "helped"),
     [
-        ((7, 1.0), (0, 1.0), "7 → 0 violations", True),
-        ((0, 0.41), (0, 0.97), "0 → 0 violations, 41% → 97% served", True),
-        ((0, 1.0), (0, 0.67), "0 → 0 violations, 100% → 67% served", False),
-        ((65, 1.0), (0, 0.0), "65 → 0 violations, 100% → 0% served", False),
-        ((0, 0.41), (0, 0.42), "0 → 0 violations, 41% → 42% served", None),
-        ((3, 1.0), (5, 1.0), "3 → 5 violations", False),
-        ((3, 1.0), (1, 1.0), "3 → 1 violation", True),
-        ((None, 1.0), (5, 0.5), "5 violations afterwards, 50% served", None),
-        ((3, 1.0), (None, 1.0), "effect unknown: no requests ran after the change", None),
+        ((7, 1.0), (0, 1.0), True),
+        ((0, 0.41), (0, 0.97), True),
+        ((0, 1.0), (0, 0.67), False),
+        ((65, 1.0), (0, 0.0), False),
+        ((0, 0.41), (0, 0.42), None),
+        ((3, 1.0), (5, 1.0), False),
+        ((3, 1.0), (1, 1.0), True),
+        ((None, 1.0), (5, 0.5), None),
+        ((3, 1.0), (None, 1.0), None),
     ],
 )
-def test_throughput_is_shown_when_violations_do_not_reflect_it(
-    before: tuple[int | None, float], after: tuple[int | None, float], told: str, helped: bool | None
+def test_change_helps_only_if_it_keeps_serving_requests(
+    before: tuple[int | None, float], after: tuple[int | None, float], helped: bool | None
 ) -> None:
-    one = ObservedEffect(("c=1",), before[0], after[0], before[1], after[1])
-    assert (one.description, one.helped) == (told, helped)
+    assert ObservedEffect(("c=1",), before[0], after[0], before[1], after[1]).helped is helped
 
 
 def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
