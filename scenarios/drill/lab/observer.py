@@ -189,7 +189,8 @@ def _client_signals(samples: Sequence[OpsCounted]) -> tuple[Signal, ...]:
     if not steps:
         return ()
     whole = samples[0], samples[-1]
-    latencies_ms = tuple(after.p99_us / MS if after.ok > before.ok else None for before, after in steps)
+    # A p99 latency of 0 means that no request succeeded in the interval that it covers.
+    latencies_ms = tuple(after.p99_us / MS or None for _, after in steps)
     measured_ms = [latency_ms for latency_ms in latencies_ms if latency_ms is not None]
     return (
         Signal(TRAFFIC, "/s", _responses_per_s(*whole), tuple(_responses_per_s(*step) for step in steps)),

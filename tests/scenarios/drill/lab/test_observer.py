@@ -60,13 +60,13 @@ def test_lines_are_numbered_per_file_and_have_levels():
 def test_signals_come_from_the_totals_of_the_clients():
     start = healthy()
 
-    def after(seconds, ok, failed):
+    def after(seconds, ok, failed, p99_ms=40):
         at_us = start.now_us + seconds * SECOND
-        return replace(start, now_us=at_us, ops=OpsCounted(at_us, ok + failed, ok, failed, 0, MS, 40 * MS, 30))
+        return replace(start, now_us=at_us, ops=OpsCounted(at_us, ok + failed, ok, failed, 0, MS, p99_ms * MS, 30))
 
     observer = LabObserver()
     observer.begin(after(0, 100, 0))
     observer.update(after(1, 130, 0))
-    observer.update(after(2, 130, 10))
+    observer.update(after(2, 130, 10, p99_ms=0))
     signals = [(signal.value, signal.samples) for signal in observer.snapshot().signals]
     assert signals == [(20, (30, 10)), (25, (0, 100)), (40, (40, None))]

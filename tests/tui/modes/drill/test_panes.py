@@ -223,7 +223,7 @@ def test_debrief_shows_the_relevance_of_pins_and_the_correct_detail() -> None:
     text = pane_text("root_cause", debriefed(), size=(200, 60))
     assert f"✓ {LOST_LOCKS[0].reference}" in text
     assert f"✗ {UNRELATED.reference}" in text
-    assert f"{MITIGATED.detail_question} Correct w1 Your answer w1 (correct)" in text
+    assert f"{MITIGATED.detail_question} Right answer w1 Your answer w1 (correct)" in text
 
 
 def test_unscored_batch_is_excluded_from_baseline() -> None:

@@ -59,6 +59,6 @@ def _detail_parts(detail: DebriefedDetail) -> list[tuple[str, str, str]]:
     answer = f"{detail.answer} ({'correct' if detail.is_correct else 'incorrect'})" if detail.answer else "none given"
     return [
         ("Detail        ", detail.question, "text"),
-        ("Correct       ", format_details(detail.accepted), "good"),
+        ("Right answer  ", format_details(detail.accepted), "good"),
         ("Your answer   ", answer, "good" if detail.is_correct else "warn"),
     ]
