@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 from scenarios.drill.observations import Level
+from scenarios.spec.view import field
 from scenarios.verdict.metrics import SourceRecord
 
 # The outcomes of a client's request: rejected, and no response.
@@ -30,7 +31,8 @@ _WARNING_KINDS = _any_word(
 def classify_record(record: SourceRecord) -> Level:
     """Return the level at which the record's process would log it."""
     if record.folder == "history":
-        return _HISTORY_LEVELS.get(record.kind, "INFO")
+        has_rejections = any(field(record.line, counter) for counter in ("refused", "dropped"))  # in a pipeline
+        return _HISTORY_LEVELS.get(record.kind, "WARN" if has_rejections else "INFO")
     if _ERROR_KINDS.search(record.kind):
         return "ERROR"
     suspects_peer = record.line.get("dead") is True

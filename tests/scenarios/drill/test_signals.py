@@ -81,6 +81,11 @@ def test_duplicate_charge_is_logged_as_info_and_failures_are_not() -> None:
     assert [line.level for line in batch.lines] == ["INFO", "INFO", "WARN", "INFO", "WARN", "INFO", "ERROR"]
 
 
+def test_pipeline_with_rejected_requests_is_a_warning() -> None:
+    history = [*request(1, 1100, 10, "ok", served=6, refused=0), *request(2, 1200, 10, "ok", served=4, refused=2)]
+    assert [line.level for line in observe(records("history/w1", *history)).lines[1::2]] == ["INFO", "WARN"]
+
+
 def test_request_id_links_the_client_and_the_server() -> None:
     batch = observe(
         records("history/w1", *request(1, 1100, 10, "ok"), *request(10, 1200, 10, "ok")),
