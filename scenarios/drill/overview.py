@@ -9,10 +9,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from scenarios.drill.lab.faults import LAB, describe_cluster
 from scenarios.drill.observations import BatchObservation
 from scenarios.spec.drill import Component, ServiceOverview
-from scenarios.spec.model import IncidentSpec
 
 SEVERITIES = {
     1: "Critical: the service is down, or customers are losing money or data",
@@ -21,12 +19,10 @@ SEVERITIES = {
 }
 
 
-def describe_service(spec: IncidentSpec, observations: Iterable[BatchObservation]) -> ServiceOverview:
-    """Return the overview of the processes in `observations`. Those that the spec does not describe are listed last."""
+def describe_service(service: ServiceOverview | None, observations: Iterable[BatchObservation]) -> ServiceOverview:
+    """Limit a spec's overview to the processes in `observations`. Those that it does not describe are listed last."""
     running = tuple(dict.fromkeys(process.name for batch in observations for process in batch.processes))
-    if spec.slug == LAB:
-        return describe_cluster(running)
-    service = spec.drill.service or ServiceOverview(name="Service")
+    service = service or ServiceOverview(name="Service")
     deployed = {
         component.name: component
         for component in service.components

@@ -9,11 +9,12 @@ from cluster.text.escaping import escape_line
 from scenarios.drill import queries
 from scenarios.drill.actions import Verb, parse_action
 from scenarios.drill.alerting import list_alerts
+from scenarios.drill.batch_states import observed_batches
+from scenarios.drill.log_archive import archive_logs
 from scenarios.drill.overview import SEVERITIES, describe_service
 from scenarios.drill.plan import Plan
-from scenarios.drill.search import archive_logs
 from scenarios.drill.session import DrillSession
-from scenarios.drill.trends import BatchState, ObservedBatch, observed_batches
+from scenarios.drill.trends import BatchState, ObservedBatch
 from scenarios.spec.model import IncidentSpec
 
 # The suggestion that follows an action, unless the trainee has already taken the suggested action.
@@ -86,7 +87,7 @@ class TextPrompt:
 
     def _service(self) -> list[str]:
         observations = (batch.observation for batch in observed_batches(self._session))
-        return queries.format_service(describe_service(self._spec, observations), self._spec.report.task)
+        return queries.format_service(describe_service(self._spec.drill.service, observations), self._spec.report.task)
 
     def _alerts(self) -> list[str]:
         session = self._session

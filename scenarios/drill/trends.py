@@ -11,13 +11,9 @@ from collections.abc import Sequence
 from enum import StrEnum
 from itertools import takewhile
 from statistics import fmean
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from scenarios.drill.log import BatchResult
 from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC, BatchObservation, Signal
-
-if TYPE_CHECKING:
-    from scenarios.drill.session import DrillSession
 
 BASELINE_BATCHES_MIN = 2  # fewer batches give no estimate of the normal range
 # Measured rates and latencies are noisy, so their normal range is widened by (a share of the baseline, a constant).
@@ -32,13 +28,6 @@ class BatchState(StrEnum):
     CLEAN = "clean"
     IMPACTED = "impacted"
     UNSCORED = "unscored"  # it has no valid result, usually because the host was overloaded
-
-
-def batch_state(result: BatchResult) -> BatchState:
-    """Classify a completed batch for display."""
-    if result.invalid:
-        return BatchState.UNSCORED
-    return BatchState.CLEAN if result.clean else BatchState.IMPACTED
 
 
 class ObservedBatch(NamedTuple):
@@ -83,17 +72,6 @@ class EventTrend(NamedTuple):
     counts: tuple[int, ...]
     deviation: float
     baseline: float | None
-
-
-def observed_batches(session: DrillSession) -> list[ObservedBatch]:
-    """Return the completed batches of a session, followed by the running one."""
-    batches = [
-        ObservedBatch(result.number, batch_state(result), observation)
-        for result, observation in zip(session.batches, session.observations, strict=True)
-    ]
-    if (running := session.live_observation) is not None and session.current_batch is not None:
-        batches.append(ObservedBatch(session.current_batch.number, BatchState.RUNNING, running))
-    return batches
 
 
 def baseline_of(batches: Sequence[ObservedBatch]) -> list[BatchObservation]:

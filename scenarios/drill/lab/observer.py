@@ -57,7 +57,12 @@ _LEVELS: Final[dict[str, Level]] = {
     "WARN": "WARN",
     "DOWN": "ERROR",
 }
-_P99_METRIC = f"{CLIENTS} p99 latency ms"
+# The names of the sampled metrics, which are also the `kind` of their log lines.
+DISK_LATENCY: Final = "disk latency ms"
+PEER_RTT: Final = "peer RTT ms"
+REPLICATION_LAG: Final = "replication lag"
+CLIENT_LATENCY: Final = "p99 latency ms"
+_P99_METRIC = f"{CLIENTS} {CLIENT_LATENCY}"
 _NS_PER_US = 1_000
 _STATUS_INTERVAL_S = 5
 
@@ -147,11 +152,11 @@ class LabObserver:
 
     def _measure(self, view: ClusterView) -> None:
         """Sample the metrics, and log each node's Raft status every few samples."""
-        metrics = {f"{node} replication lag": count for node, count in entries_behind(view).items()}
+        metrics = {f"{node} {REPLICATION_LAG}": count for node, count in entries_behind(view).items()}
         for state in recent_states(view):
             disk_us = max(state.disk_busy_us, state.fsync_us)
             rtt_us = sorted(us for _, us in state.rtt)[len(state.rtt) // 2] if state.rtt else 0
-            metrics |= {f"{state.node} disk latency ms": disk_us // MS, f"{state.node} peer RTT ms": rtt_us // MS}
+            metrics |= {f"{state.node} {DISK_LATENCY}": disk_us // MS, f"{state.node} {PEER_RTT}": rtt_us // MS}
         if view.ops is not None:
             metrics[_P99_METRIC] = view.ops.p99_us // MS
             self._op_samples.append(view.ops)

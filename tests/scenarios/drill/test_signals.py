@@ -11,6 +11,7 @@ from scenarios.catalog import load_incident
 from scenarios.drill import search
 from scenarios.drill.alerting import AlertMonitor, list_alerts
 from scenarios.drill.log import BatchResult
+from scenarios.drill.log_archive import LogArchive
 from scenarios.drill.observations import ERRORS, LATENCY, NS, TRAFFIC, AlertState, BatchObservation, Signal
 from scenarios.drill.observer import RunObserver
 from scenarios.drill.trends import BatchState, ObservedBatch, signal_trends
@@ -158,7 +159,7 @@ def test_search_keeps_the_newest_matches_and_reads_each_batch_once(monkeypatch: 
         loaded.append(batch.began_s)
         return observe(records("ledger/payd", charge(1100), charge(1200)))
 
-    archive = search.LogArchive(load)
+    archive = LogArchive(load)
     batches = [result(1, 0.0), result(2, 20.0), result(2, 26.0)]  # batch 2 ran twice
     archive.search(batches, "other")
     found = archive.search(batches, "CHARGED")

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from scenarios.catalog import command_argument
 from scenarios.drill.actions import Verb
+from scenarios.drill.batch_states import batch_state
 from scenarios.drill.debrief import (
     build_timeline,
     describe_comparability,
@@ -15,6 +16,7 @@ from scenarios.drill.debrief import (
     explain_parts,
     explain_penalties,
     explain_wrong_diagnosis,
+    format_details,
     group_changes,
     last_note,
     list_injected_faults,
@@ -26,7 +28,6 @@ from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log import DrillLog
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
 from scenarios.drill.postmortem.facts import IncidentFacts
-from scenarios.drill.trends import batch_state
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import (
     Debrief,
@@ -137,7 +138,7 @@ def _detail(drill: SavedDrill) -> DebriefedDetail | None:
     if score.is_detail_correct is None:
         return None
     return DebriefedDetail(
-        drill.log.rubric.detail_question, score.detail, score.is_detail_correct, score.correct_details
+        drill.log.rubric.detail_question, score.detail, score.is_detail_correct, format_details(score.correct_details)
     )
 
 

@@ -23,7 +23,7 @@ LEGENDS: dict[str, Legend] = {
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert cleared"),
             Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
-            Symbol("▁▄█", "accent", "metric over time; the numbers above it are batches"),
+            Symbol("█", "accent", "chart of a metric; the numbers above it are batches"),
             Symbol("─", "axis", "baseline in a tall chart"),
             Symbol("★", "accent", "pinned log line"),
             Symbol("·", "dim", "no events of this type in this batch"),

@@ -22,20 +22,21 @@ from cluster.core.errors import FaultlineError, UsageError
 from scenarios.drill.actions import Verb, parse_action
 from scenarios.drill.alerting import list_alerts
 from scenarios.drill.attach import serve_drill
+from scenarios.drill.batch_states import batch_state
 from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.effects import load_effects
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, save, score_and_save
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log_archive import archive_logs
 from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.postmortem import render_postmortem
 from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
-from scenarios.drill.search import SearchResult, archive_logs
+from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.targets import target_times
-from scenarios.drill.trends import batch_state
 from scenarios.run.runner import choose_seed
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import build_debrief
@@ -278,7 +279,7 @@ class DrillRun:
             now_s=now_s,
             next_batch_in_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
             batches=batches,
-            service=describe_service(spec, (batch.observation for batch in batches)),
+            service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
             search=self._search_result,
             older_batch=self._older_batch,
             pages=tuple(

@@ -134,7 +134,7 @@ class DebriefedDetail(msgspec.Struct, frozen=True):
     question: str
     answer: str
     is_correct: bool
-    accepted: tuple[str, ...]
+    accepted: str
 
 
 class Debrief(msgspec.Struct, frozen=True):

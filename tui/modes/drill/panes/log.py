@@ -9,7 +9,6 @@ import re
 from collections.abc import Sequence
 from itertools import chain
 
-from scenarios.drill.actions import LineId
 from scenarios.drill.observations import BatchObservation, LogEntry
 from scenarios.drill.search import SearchResult
 from tui.modes.drill.panes.rendering import format_minutes, is_focused, is_searching_all_batches
@@ -83,13 +82,9 @@ def _observation(view: DrillView, number: int) -> BatchObservation:
 
 def selected_index(shown: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
-    selected = LineId.parse(ui.of(DrillState).selected_line)
-    if selected is not None:
+    if reference := ui.of(DrillState).selected_line:
         for index, entry in enumerate(shown):
-            if entry.line.number == selected.number and (entry.batch, entry.line.file) == (
-                selected.batch,
-                selected.file,
-            ):
+            if entry.reference == reference:
                 return index
     return len(shown) - 1
 

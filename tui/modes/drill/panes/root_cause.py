@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from scenarios.drill.debrief import format_details
 from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import DebriefedDetail, DrillView
 from tui.state import Row, UiState
@@ -59,6 +58,6 @@ def _detail_parts(detail: DebriefedDetail) -> list[tuple[str, str, str]]:
     answer = f"{detail.answer} ({'correct' if detail.is_correct else 'incorrect'})" if detail.answer else "none given"
     return [
         ("Detail        ", detail.question, "text"),
-        ("Right answer  ", format_details(detail.accepted), "good"),
+        ("Right answer  ", detail.accepted, "good"),
         ("Your answer   ", answer, "good" if detail.is_correct else "warn"),
     ]

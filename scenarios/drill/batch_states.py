@@ -1,0 +1,25 @@
+"""Converts the batches of a drill session to the form in which the trainee sees them."""
+
+from __future__ import annotations
+
+from scenarios.drill.log import BatchResult
+from scenarios.drill.session import DrillSession
+from scenarios.drill.trends import BatchState, ObservedBatch
+
+
+def batch_state(result: BatchResult) -> BatchState:
+    """Classify a completed batch for display."""
+    if result.invalid:
+        return BatchState.UNSCORED
+    return BatchState.CLEAN if result.clean else BatchState.IMPACTED
+
+
+def observed_batches(session: DrillSession) -> list[ObservedBatch]:
+    """Return the completed batches of a session, followed by the running one."""
+    batches = [
+        ObservedBatch(result.number, batch_state(result), observation)
+        for result, observation in zip(session.batches, session.observations, strict=True)
+    ]
+    if (running := session.live_observation) is not None and session.current_batch is not None:
+        batches.append(ObservedBatch(session.current_batch.number, BatchState.RUNNING, running))
+    return batches
