@@ -121,7 +121,17 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
         raise UsageError(f"{name} is a directory; pass the program's file")
     elif not os.access(name, os.X_OK):
         raise UsageError(f"{name} is not executable; run chmod +x {shlex.quote(name)}, or name its interpreter first")
+    elif _has_crlf_shebang(name):
+        raise UsageError(f"{name} has Windows line endings, which break its #! line; convert it to LF")
     return tuple(map(os.fsencode, (name, *words[1:])))
+
+
+def _has_crlf_shebang(path: str) -> bool:
+    if not os.path.isfile(path) or not os.access(path, os.R_OK):
+        return False
+    with open(path, "rb") as file:
+        first_line = file.readline(256)
+    return first_line.startswith(b"#!") and first_line.endswith(b"\r\n")
 
 
 def user_python_path() -> bytes:

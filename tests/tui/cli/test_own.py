@@ -16,6 +16,8 @@ def started(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "node").touch(0o700)
     (tmp_path / "plain.py").touch(0o600)
+    (tmp_path / "windows.py").touch(0o700)
+    (tmp_path / "windows.py").write_bytes(b"#!/bin/sh\r\n")
     runs = []
     monkeypatch.setattr(own_headless, "run_own_headless", lambda *arguments: runs.append(arguments) or 0)
     return runs
@@ -47,6 +49,7 @@ def test_options_follow_the_program_and_its_own_follow_the_separator(started):
         ("missing", "not found"),
         ("./missing", "does not exist"),
         ("plain.py", "chmod +x"),
+        ("windows.py", "line endings"),
         ("./", "directory"),
         ("node --verbose", "after --"),
         ("node --nodes a,b", "invalid node ID 'a'"),
