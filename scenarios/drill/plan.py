@@ -67,6 +67,7 @@ class Level(msgspec.Struct, frozen=True):
     max_releases: int
 
 
+DETAIL_LEVEL_MIN = 2  # the lowest level at which a diagnosis includes the detail
 LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level(15.0, 36, 8, 0.75, 2)}
 
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from scenarios.drill.effects import Effects, fixed_settings
 from scenarios.drill.log import Rubric
+from scenarios.drill.plan import DETAIL_LEVEL_MIN
 from scenarios.drill.rating import Rating
 from scenarios.spec.model import IncidentSpec
-
-DETAIL_LEVEL_MIN = 2  # the lowest level at which a diagnosis includes the detail
 
 
 def build_rubric(spec: IncidentSpec, level: int, effects: Effects | None = None) -> Rubric:

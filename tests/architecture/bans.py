@@ -43,6 +43,7 @@ DETERMINISTIC = (*PURE, "cluster/sim/")
 LOOSE_TASKS: dict[str, str] = {}
 # Test files that may poll (always with a deadline), with the reason why there is no event to await.
 POLLS = {
+    "tests/scenarios/drill/evaluation/real.py": "a command-line tool that plays a drill in real time; no test runs it",
     "tests/cluster/node/lab.py": "callbacks of another connection change the state without a notification",
     "tests/e2e/terminal.py": "a terminal does not signal that its contents changed",
     "tests/e2e/cli_process.py": "another process creates its run directory without a notification",

@@ -24,8 +24,7 @@ from scenarios.drill.lab import causes
 from scenarios.drill.lab.alerts import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
 from scenarios.drill.lab.observer import CLIENTS, NODE_SERVICE
-from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan, shuffle_choices
-from scenarios.drill.rubric import DETAIL_LEVEL_MIN
+from scenarios.drill.plan import DETAIL_LEVEL_MIN, FALSE_ALARM, LEVELS, Batch, Choice, Plan, shuffle_choices
 from scenarios.spec.diagnoses import Diagnosis
 from scenarios.spec.drill import ActionItem, Component, DetailQuestion, DrillSpec, ImpactUnit, ServiceOverview
 from scenarios.spec.model import IncidentSpec, OriginalReport, ScenarioInfo, SettingSpec, VerdictRule

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, InjectedFault
+from scenarios.drill.lab import metric_names
 from scenarios.drill.lab.alerts import HIGH_LATENCY_US
 from scenarios.drill.lab.faults import (
     CRASHED_PROCESS,
@@ -65,13 +66,13 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
             return "a peer stopped receiving heartbeats"
         case "STALL" if is_faulty and fault.kind == STALLED_DISK:
             return "a write did not complete"
-        case "disk latency ms" if is_faulty and fault.kind == STALLED_DISK and value >= DISK_LATENCY_MIN_MS:
+        case metric_names.DISK_LATENCY if is_faulty and fault.kind == STALLED_DISK and value >= DISK_LATENCY_MIN_MS:
             return "the oldest pending write keeps getting older"
-        case "peer RTT ms" if is_faulty and fault.kind == SLOW_LEADER and value >= RTT_MIN_MS:
+        case metric_names.PEER_RTT if is_faulty and fault.kind == SLOW_LEADER and value >= RTT_MIN_MS:
             return "the leader's round trips are slow"
-        case "replication lag" if is_faulty and value >= LAG_MIN:
+        case metric_names.REPLICATION_LAG if is_faulty and value >= LAG_MIN:
             return "the node is behind the leader"
-        case "p99 latency ms" if value >= HIGH_LATENCY_US / MS:
+        case metric_names.P99_LATENCY if value >= HIGH_LATENCY_US / MS:
             return "client requests are slow"
         case "ELECT" | "RESIGN" if _has_no_quorum(fault, line):
             return "the node cannot reach a quorum"
