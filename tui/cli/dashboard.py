@@ -12,12 +12,13 @@ import importlib
 import os
 import signal
 import sys
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster.core.errors import EnvironmentFailed
+from cluster.core.errors import EnvironmentFailed, FaultlineError
 from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
 from cluster.telemetry.control import LabSpec
@@ -103,11 +104,15 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     if spec.turns:
         session.buffer_trace()  # the nodes start before the dashboard does
     ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
-    with Splash(session.initial, replace(ui, ascii=_uses_ascii(ui), tabs=load_modes().tabs)) as splash:
-        session.peek(splash.feed)
+    script = ScriptTracker(steps, session.name)
+    if session.initial.is_own:
         await loading
-        script = ScriptTracker(steps, session.name)
-        code = await _show(session, session.initial, ui, theme, script, splash, is_traced=spec.turns)
+        code = await _show(session, session.initial, ui, theme, script)
+    else:
+        with Splash(session.initial, replace(ui, ascii=_uses_ascii(ui), tabs=load_modes().tabs)) as splash:
+            session.peek(splash.feed)
+            await loading
+            code = await _show(session, session.initial, ui, theme, script, splash, is_traced=spec.turns)
     _report_if_still_running(session)
     if spec.record:
         _print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
@@ -141,9 +146,11 @@ async def _show(
     """Run the dashboard on an open session, print the exit summary and return the exit code."""
     from tui.app import DashboardOptions
 
+    script = script or ScriptTracker()
+    if initial.is_own:
+        return await _show_own(build_app(session, initial, ui, theme, DashboardOptions()), session, script)
     options = DashboardOptions([IncidentsMode(runs_home())], on_start=_collect_trace if is_traced else None)
     app = build_app(session, initial, ui, theme, options)
-    script = script or ScriptTracker()
     signalled = await run_app(app, session, script, splash)
     if ui.mode != "REPLAY":
         from tui.cli.script_report import format_rows, script_rows
@@ -157,6 +164,36 @@ async def _show(
     if app.lost:
         return ENVIRONMENT
     return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
+
+
+async def _show_own(app: FaultlineApp, session: Session, script: ScriptTracker) -> int:
+    """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
+    from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
+    from tui.cli.own_report import derive_own_verdict
+
+    store = app.store
+    is_interrupted = False
+
+    async def finish() -> None:
+        nonlocal is_interrupted
+        if not app.lost and needs_final_checks(store):
+            _print_notice("running the final checks (ctrl+c to skip)")
+            try:
+                is_interrupted = not await run_final_checks(session, store)
+            except FaultlineError as error:
+                app.lost = str(error)
+                _print_notice(app.lost)
+
+    signalled = await run_app(app, session, script, on_quit=finish)
+    if store.ui.mode == "REPLAY":
+        return INTERRUPTED if signalled else GOOD
+    if store.view.traffic.failure:
+        raise EnvironmentFailed(store.view.traffic.failure)
+    lines = script.results.snapshot()
+    verdict = derive_own_verdict(store.view, lines, is_interactive=True, environment=app.lost)
+    for row in format_verdict(store.view, lines, verdict):
+        _print_notice(row)
+    return INTERRUPTED if signalled or is_interrupted else int(verdict.code)
 
 
 def _collect_trace(app: FaultlineApp) -> None:
@@ -194,9 +231,16 @@ def build_app(
 
 
 async def run_app(
-    app: FaultlineApp, session: Session, script: ScriptTracker | None = None, splash: Splash | None = None
+    app: FaultlineApp,
+    session: Session,
+    script: ScriptTracker | None = None,
+    splash: Splash | None = None,
+    on_quit: Callable[[], Awaitable[None]] | None = None,
 ) -> list[signal.Signals]:
-    """Run the app until it exits, then close it and the session. Return the termination signals received."""
+    """Run the app until it exits, then close it and the session. Return the termination signals received.
+
+    If the user quits, `on_quit` runs after the terminal has been restored, while the session is still open.
+    """
     from rich.console import Console
 
     from tui.shell.config import save_history
@@ -219,6 +263,9 @@ async def run_app(
         script_task = tasks.create_task(run_script_when_ready(app.store, session, script or ScriptTracker()))
         try:
             await app.run_async(mouse=app.takes_mouse)
+            if on_quit is not None and not signalled and not app.return_code:
+                script_task.cancel()
+                await on_quit()
         finally:
             script_task.cancel()
             save_history(state_home(), saved_history, app.store.ui.history)

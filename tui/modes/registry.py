@@ -19,3 +19,10 @@ def load_modes(*extra: Mode[Any]) -> ModeSet:
     The lab is the home mode and comes first. The help lists the keys of later modes before those of earlier ones.
     """
     return ModeSet((LabMode(), DebuggerMode(), DrillMode(), DemoMode(), IncidentsMode(), *extra))
+
+
+def load_own_modes(*extra: Mode[Any]) -> ModeSet:
+    """Return the modes for a lab of user-supplied nodes, which replace the built-in ones, and `extra`."""
+    from tui.modes.own.mode import OwnMode  # the built-in lab never needs it
+
+    return ModeSet((OwnMode(), *extra))

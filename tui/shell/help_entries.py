@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.commands.verb import Verb
-from cluster.commands.verbs import BY_NAME, VERBS
+from cluster.commands.verbs import BY_NAME
 from tui.shell.action import SAFE, Action
 from tui.shell.mode_set import ModeSet
 from tui.state import UiState
@@ -47,7 +47,7 @@ def help_entries(modes: ModeSet, ui: UiState, query: str = "") -> list[HelpEntry
         return entries
     if additions.lists_commands:
         with_key = {action.verb for action in actions}
-        entries += [_entry_for_verb(verb, ui) for verb in VERBS if verb.verb not in with_key]
+        entries += [_entry_for_verb(verb, ui) for verb in additions.commands if verb.verb not in with_key]
     ranked = [(rank, entry) for entry in entries if (rank := _rank(entry, query.strip(), words)) is not None]
     matches = [entry for _, entry in sorted(ranked, key=lambda pair: pair[0])]
     topics = list(dict.fromkeys(entry.topic for entry in matches))

@@ -17,6 +17,7 @@ from collections.abc import Container, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, TypeVar
 
+from cluster.commands import VERBS, Verb
 from cluster.telemetry.view import ClusterView
 from tui.shell.action import Action
 from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
@@ -55,11 +56,13 @@ class ModeHelp(NamedTuple):
         legend: The symbols of the current screen, by section.
         hidden: Actions that are not listed.
         lists_commands: Whether a search also finds cluster commands that have no key.
+        commands: The commands that the cluster accepts.
     """
 
     legend: Legend = {}
     hidden: Container[str] = ()
     lists_commands: bool = False
+    commands: Sequence[Verb] = VERBS
 
 
 class Mode(Generic[ControllerT_co]):
@@ -76,7 +79,7 @@ class Mode(Generic[ControllerT_co]):
         animated_panes: Panes that change as time passes, such as charts. With reduced motion, they change once a
             second.
         matrix_panes: Panes with a cell for each pair of nodes. In a large cluster, they change twice a second.
-        stylesheet: A Textual CSS file with the layout of the screens.
+        stylesheet: A Textual CSS file with the layout of the screens. Those of base classes are loaded too.
         actions: The mode's keys. The shell passes them to its `Controller.do`, whichever mode is current.
         topics: Help headings by `Action.group`, in display order.
         for_audience: Whether the screens are always shown to an audience. Toasts then stay longer and omit paths, the
@@ -93,6 +96,11 @@ class Mode(Generic[ControllerT_co]):
     actions: ClassVar[Sequence[Action]] = ()
     topics: ClassVar[Mapping[str, str]] = {}
     for_audience: ClassVar[bool] = False
+
+    @property
+    def stylesheets(self) -> list[Path]:
+        declared = (vars(kind).get("stylesheet") for kind in reversed(type(self).__mro__))
+        return [path for path in declared if path is not None]
 
     def create_controller(self, context: Context) -> ControllerT_co:
         """Create the controller. The shell calls this once, when the mode is first used."""

@@ -21,17 +21,20 @@ from typing import TypeVar, cast
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands import verb_at
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tui.shell.reducer import Change, reduce
 from tui.shell.urgent_events import COUNTERS
+from tui.shell.verbs import find_verb
 from tui.state import ModeView, StatusText, UiState
 
 # The number of pending commands that are tracked. Beyond it, the oldest is forgotten.
 UNANSWERED_COMMANDS_MAX = 64
+# The commands whose response is shown even on success.
+_INFORMATIVE_GROUPS = ("data", "messages")
+_INFORMATIVE_VERBS = ("restart", "keep", "every", "expect")
 
 # Given the UI state before and after a change, returns the state to keep.
 Reconciler = Callable[[UiState, UiState], UiState]
@@ -151,9 +154,9 @@ class Store:
 
     def _build_response(self, event: CommandDone) -> CommandResponse:
         text = self._pending_commands.pop(event.request)
-        verb = verb_at(text)
+        verb = find_verb(text, self.view.dialect)
         undoable = verb is not None and verb.lasts and event.ok
-        asked = verb is not None and (verb.group == "data" or verb.verb in ("restart", "keep", "every", "expect"))
+        asked = verb is not None and (verb.group in _INFORMATIVE_GROUPS or verb.verb in _INFORMATIVE_VERBS)
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
         return CommandResponse(text, event.ok, event.answer, undoable, asked)
 

@@ -25,7 +25,7 @@ _IDLE_KEYS = {
     "recorded": ("go-on", "drop-message", "compare-futures", "leave-future"),
 }
 
-ACTIONS = (
+ACTIONS: tuple[Action, ...] = (
     Action(
         name="time",
         scope="tabs",

@@ -15,7 +15,8 @@ from typing import NamedTuple, cast
 
 from msgspec.structs import replace
 
-from cluster.commands import BY_NAME, Command, Roster, complete, consequence, display_command, parse, verb_at
+from cluster.commands import BY_NAME, Command, Roster, complete, consequence, display_command, parse
+from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.model import Wipe
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId, sorted_by_number
@@ -45,6 +46,7 @@ from tui.shell.action import SAFE, TAB_GROUP, Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
 from tui.shell.keys import rejection_message
 from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
+from tui.shell.verbs import find_verb
 from tui.state import PreviewLine, Prompt, UiState, hints
 
 # Panes that list the log, and screens on which nothing else is scrolled.
@@ -60,6 +62,8 @@ MENU_HINT = "Press a key to choose a fault, then edit its command (esc to cancel
 class LabController(Controller):
     """Sends commands to the cluster, controls a replay, and moves the selection on the lab screens."""
 
+    debugger_query_hint = DEBUGGER_QUERY_HINT
+
     def __init__(self, context: Context) -> None:
         super().__init__(context)
         store = context.store
@@ -71,8 +75,8 @@ class LabController(Controller):
             dashboard,
             ":",
             label=lambda: ":",
-            complete=self._completions,
-            preview=self._explain_command,
+            complete=self.complete_command,
+            preview=self.explain_command,
             run_command=self.validate_and_send,
         )
         self._tuning_prompt = tuning_prompt.TuningPrompt(store, self.validate_and_send, self._command_line.open)
@@ -108,6 +112,10 @@ class LabController(Controller):
     @property
     def _roster(self) -> Roster:
         return build_roster(self._store.view)
+
+    @property
+    def _dialect(self) -> Dialect:
+        return self._store.view.dialect
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
@@ -325,10 +333,10 @@ class LabController(Controller):
     def validate_and_send(self, text: str) -> None:
         """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
         if _is_debugger_query(text):
-            self._dashboard.show_toast(DEBUGGER_QUERY_HINT)
+            self._dashboard.show_toast(self.debugger_query_hint)
             return
         try:
-            checked = check_command(text, self._roster)
+            checked = check_command(text, self._roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
             return
@@ -352,7 +360,7 @@ class LabController(Controller):
     def _propose_partition(self) -> None:
         try:
             text = partition_command(self._store.ui, self._roster)
-            sides = preview(text, self._roster)
+            sides = preview(text, self._roster, self._dialect)
         except UsageError as error:
             self._dashboard.show_toast(str(error), bad=True)
             return
@@ -376,26 +384,29 @@ class LabController(Controller):
     def open_command_line(self, text: str = "") -> None:
         self._command_line.open(text)
 
-    def _completions(self, text: str) -> list[str]:
+    def complete_command(self, text: str) -> list[str]:
         """Return completions for cluster commands, or none for a read-only client. `CommandLine` adds its own."""
-        return complete(text, self._roster) if not self._store.ui.observer else []
+        return complete(text, self._roster, self._dialect) if not self._store.ui.observer else []
 
-    def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
+    def explain_command(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
             return hints("  ".join(SHELL_COMMANDS))
         if _is_debugger_query(text):
-            return hints(DEBUGGER_QUERY_HINT)
+            return hints(self.debugger_query_hint)
         roster = self._roster
-        offers = [line[len(text) - len(_last_word(text)) :] for line in self._completions(text)]
+        offers = [line[len(text) - len(_last_word(text)) :] for line in self.complete_command(text)]
         lines = hints("  ".join(offers)) if offers else ()
-        verb = verb_at(text)
+        dialect = self._dialect
+        verb = find_verb(text, dialect)
         if verb is None:
             return lines
         lines += hints(f"{verb.usage} — {verb.help}")
         try:
-            sentence = consequence(parse(text), roster)
-            return (PreviewLine(sentence, "warning"), *lines) if sentence else (*preview(text, roster), *lines)
+            sentence = _predict_consequence(parse(text, dialect), roster, dialect)
+            if sentence:
+                return (PreviewLine(sentence, "warning"), *lines)
+            return (*preview(text, roster, dialect), *lines)
         except UsageError as error:
             return (*lines, PreviewLine(str(error), "warning")) if " " in text.strip() else lines
 
@@ -415,11 +426,12 @@ class CheckedCommand(NamedTuple):
     confirmation_text: str = ""
 
 
-def check_command(text: str, roster: Roster) -> CheckedCommand:
+def check_command(text: str, roster: Roster, dialect: Dialect = LAB) -> CheckedCommand:
     """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
-    command = parse(text)
-    danger = BY_NAME[command.verb].danger
-    sentence = consequence(command, roster)
+    command = parse(text, dialect)
+    # The commands for single messages are not in the table. Like link faults, they need an armed keyboard.
+    danger = BY_NAME[command.verb].danger if command.verb in BY_NAME else "reversible"
+    sentence = _predict_consequence(command, roster, dialect)
     if sentence is None:
         return CheckedCommand(text, danger)
     # Resolve roles now, so that the command targets the nodes named in the dialog even if the leader changes.
@@ -430,6 +442,17 @@ def check_command(text: str, roster: Roster) -> CheckedCommand:
         sentence,
         _confirmation_text(resolved),
     )
+
+
+def _predict_consequence(command: Command, roster: Roster, dialect: Dialect) -> str | None:
+    """Return the warning that the user must confirm, if any. User-supplied nodes have no known quorum to lose."""
+    if not dialect.is_own:
+        return consequence(command, roster)
+    resolved = command.resolved(roster)
+    if isinstance(resolved, Wipe):
+        nodes = "a randomly chosen node" if command.drawn else ", ".join(resolved.targets)
+        return f"Erases the data directory of {nodes}. This cannot be undone."
+    return None
 
 
 def _confirmation_text(command: Command) -> str:
@@ -447,6 +470,6 @@ def _last_word(text: str) -> str:
 
 def find_nearest_node(text: str, column: int, nodes: Container[NodeId]) -> NodeId:
     """Return the node named nearest to `column` in a row of text, or ""."""
-    named = [(abs(match.start() - column), match.group()) for match in re.finditer(r"\bn[1-9]\d*\b", text)]
+    named = [(abs(match.start() - column), match.group()) for match in re.finditer(r"\bn\d+\b", text)]
     known = [pair for pair in named if pair[1] in nodes]
     return min(known)[1] if known else ""

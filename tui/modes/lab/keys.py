@@ -45,7 +45,7 @@ _DETECTOR_FOOTER_GROUPS = (
 )
 
 # In a command template (`text`), {T} stands for the target nodes.
-ACTIONS = (
+ACTIONS: tuple[Action, ...] = (
     Action(
         name="cut",
         scope="cluster",

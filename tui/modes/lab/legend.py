@@ -19,7 +19,7 @@ _RUMOUR_MEANINGS = {
     "paused": "paused",
     "dead": "down",
 }
-_FAULT_MEANINGS = {
+FAULT_MEANINGS = {
     "cut": "partition or isolation",
     "pause": "pause",
     "crash": "crash",
@@ -50,7 +50,7 @@ _CLUSTER_SYMBOLS = [
     Symbol("✓", "good", "all checks pass", "ok"),
     Symbol("φ", "warn", "suspicion level: the chance of a false positive is 1 in 10^φ"),
 ]
-_REPLAY_SYMBOLS = [
+REPLAY_SYMBOLS = [
     Symbol("▶ ‖", "text", "playing, paused", "> ="),
     Symbol("━●╌", "text", "playback position; digits are terms", "=O-"),
     Symbol("▒", "warn", "no leader"),
@@ -121,7 +121,7 @@ LEGENDS: dict[str, Legend] = {
     },
     "faults": {
         "Faults": [
-            *symbols_from_table(FAULT_GLYPHS, _FAULT_MEANINGS),
+            *symbols_from_table(FAULT_GLYPHS, FAULT_MEANINGS),
             Symbol("#2", "key", "fault number, as in :heal 2"),
         ],
         _NODES_HEADING: _NODE_SYMBOLS,
@@ -132,4 +132,4 @@ LEGENDS: dict[str, Legend] = {
 
 def legend(ui: UiState) -> Legend:
     """Return the legend of the current screen."""
-    return {**LEGENDS[ui.screen], "Replay bar": _REPLAY_SYMBOLS} if ui.mode == "REPLAY" else LEGENDS[ui.screen]
+    return {**LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else LEGENDS[ui.screen]

@@ -48,6 +48,7 @@ KIND_STYLES = {
     "LOST": "bad",
     "STANDS": "paused",
     "LAB": "dim",
+    "MANUAL": "accent",
 }
 
 

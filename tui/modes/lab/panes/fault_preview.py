@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.commands import Roster, parse, resolve
+from cluster.commands import Command, Roster, parse, resolve
+from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.model import Isolate, Partition, ShapedPartition, Throttle
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.faults.plan import FaultPlan, LinkFault, partition_sides
@@ -39,13 +40,13 @@ def partition_command(ui: UiState, roster: Roster) -> str:
     return f"partition {','.join(side)} | rest"
 
 
-def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
+def preview(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewLine, ...]:
     """Preview the effect of a command. Raise `UsageError` if it is invalid.
 
     A partition lists each resulting side and whether it has a quorum, or the candidates for a random target. A throttle
     shows its rate in bytes, because the `b` in `64kb/s` is ambiguous.
     """
-    command = parse(text)
+    command = parse(text, dialect)
     if isinstance(command, Throttle):
         return hints(f"limits each link to {command.bytes_per_s:,} bytes per second")
     if not isinstance(command, Partition | ShapedPartition | Isolate):
@@ -53,24 +54,36 @@ def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
     if command.drawn:
         command.resolved(roster)
         return hints(f"when the command runs, 'any' picks a random node from {' '.join(roster.running)}")
-    sides = _sides_after(text, roster)
+    sides = _sides_after(command, roster)
+    if dialect.is_own:
+        return tuple(_own_side_line(letter, side, roster) for letter, side in zip(SIDE_LETTERS, sides, strict=False))
     return tuple(
         _side_line(letter, side, roster, is_brief=len(sides) > PREVIEW_ROWS)
         for letter, side in zip(SIDE_LETTERS, sides, strict=False)
     )
 
 
-def _sides_after(text: str, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:
-    pairs = {*roster.severed, *parse(text).resolved(roster).links_touched(roster)}
+def _sides_after(command: Command, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:
+    pairs = {*roster.severed, *command.resolved(roster).links_touched(roster)}
     links = tuple(LinkFault(source=a, target=b, cut=True) for a, b in sorted(pairs))
     return partition_sides(FaultPlan(links=links), roster.nodes)
+
+
+def _side_names(side: Sequence[NodeId], roster: Roster) -> str:
+    names = " ".join(f"{node}{'★' if node == roster.leader else ''}" for node in side[:NAMES_MAX])
+    return f"{names} and {len(side) - NAMES_MAX} more" if len(side) > NAMES_MAX else names
+
+
+def _own_side_line(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLine:
+    """Describe one side of a partition of user-supplied nodes, whose reaction cannot be predicted."""
+    majority = ": majority" if 2 * len(side) > len(roster.nodes) else ""
+    return PreviewLine(f"{letter}  {_side_names(side, roster)}  {len(side)} of {len(roster.nodes)} nodes{majority}")
 
 
 def _side_line(letter: str, side: Sequence[NodeId], roster: Roster, *, is_brief: bool) -> PreviewLine:
     """Describe one side of a partition: its nodes, and whether it has a quorum. `is_brief` omits the consequence."""
     voters = [node for node in side if node in roster.voters and node in roster.running]
-    names = " ".join(f"{node}{'★' if node == roster.leader else ''}" for node in side[:NAMES_MAX])
-    more = f" and {len(side) - NAMES_MAX} more" if len(side) > NAMES_MAX else ""
+    names = _side_names(side, roster)
     count = f"{len(voters)} of {len(roster.voters)} voters"
     if is_brief:
         outcome = f"{count}: {'no quorum' if len(voters) < roster.quorum else 'quorum'}"
@@ -80,4 +93,4 @@ def _side_line(letter: str, side: Sequence[NodeId], roster: Roster, *, is_brief:
         outcome = f"{count}: quorum, keeps its leader"
     else:
         outcome = f"{count}: quorum, elects a new leader"
-    return PreviewLine(f"{letter}  {names}{more}  {outcome}", "caution" if len(voters) < roster.quorum else "hint")
+    return PreviewLine(f"{letter}  {names}  {outcome}", "caution" if len(voters) < roster.quorum else "hint")

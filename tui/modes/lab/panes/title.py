@@ -63,7 +63,7 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
     ]
     if lab is not None:
         parts += [] if ui.presenting else [(6, 1, [(f"seed {lab.seed}", "dim")])]
-        parts.append((7, 6, [(lab.profile, "dim")]))
+        parts.append((7, 6, [(lab.workload or lab.profile, "dim")]))
         if lab.mistakes:
             bug_count = count(len(lab.mistakes), "bug")
             parts.append(

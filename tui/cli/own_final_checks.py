@@ -1,0 +1,63 @@
+"""Runs the final checks of user-supplied nodes after the user has quit the dashboard, and formats the verdict."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from cluster.session.protocol import Session
+from cluster.telemetry.script.results import LineResult
+from cluster.telemetry.script.verdict import RunVerdict
+from cluster.telemetry.traffic import FINISHING, RUNNING
+from cluster.telemetry.view import ClusterView
+from cluster.text.plaintext import mask_controls
+from tui.cli.headless import stop_on_signals
+from tui.cli.own_report import format_own_exit_summary, name_verdict
+from tui.cli.script_report import format_rows, script_rows
+from tui.modes.lab.summary import stops_on_quit
+from tui.shell.store import Store
+
+
+def needs_final_checks(store: Store) -> bool:
+    """Return whether quitting stops a run that has no verdict yet."""
+    return _is_unfinished(store.view) and stops_on_quit(store.view, store.ui, store.client_name)
+
+
+def _is_unfinished(view: ClusterView) -> bool:
+    return view.traffic.phase in (RUNNING, FINISHING)
+
+
+async def run_final_checks(session: Session, store: Store) -> bool:
+    """Finish the run, and feed its events to `store` until it has a verdict. Return False if a signal interrupts."""
+    interrupt = asyncio.Event()
+    stop_on_signals(interrupt)
+    checks = asyncio.create_task(_finish(session, store))
+    interrupted = asyncio.create_task(interrupt.wait())
+    await asyncio.wait({checks, interrupted}, return_when=asyncio.FIRST_COMPLETED)
+    interrupted.cancel()
+    if checks.done():
+        checks.result()
+    checks.cancel()
+    return not interrupt.is_set()
+
+
+async def _finish(session: Session, store: Store) -> None:
+    await session.submit("finish")
+    async for batch in session.events():
+        store.feed(batch)
+        if not _is_unfinished(store.view):
+            return
+
+
+def format_verdict(view: ClusterView, script: Sequence[LineResult], verdict: RunVerdict) -> list[str]:
+    """Return the lines to print on exit: the script's results, the witness, a summary and the verdict."""
+    result = view.traffic.result
+    lines = format_rows(script_rows(line.document() for line in script))
+    if result is not None:
+        lines += [f"witness: {line}" for line in result.witness]
+        lines += [f"note: {note}" for note in result.notes]
+    lines.append(format_own_exit_summary(view))
+    if result is not None or verdict.code:
+        manual = " (manual)" if view.traffic.interventions else ""
+        lines.append(f"verdict: {name_verdict(view, verdict.code).upper()}{manual}")
+    return [mask_controls(line) for line in lines]

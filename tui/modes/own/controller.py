@@ -1,0 +1,125 @@
+"""Key handling for the Live and Faults screens of user-supplied nodes. Commands are handled as in the built-in lab."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from msgspec.structs import replace
+
+from cluster.core.types import sorted_by_number
+from cluster.telemetry.events import Event
+from cluster.telemetry.traffic import FAILED, FINISHING, RUNNING, PhaseChanged
+from tui.modes.lab.controller import LabController
+from tui.modes.lab.state import LabState
+from tui.modes.own.panes import checker, inspector, links, stderr
+from tui.modes.own.state import OwnState
+from tui.modes.own.view import describe_verdict
+from tui.shell import reducer as r
+from tui.shell.action import Action
+from tui.shell.controller import APP_NAME, Context, QuitNotice
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.state import UiState
+from tui.widgets.drawing.spans import text_of
+
+FINAL_CHECK_WARNING = "This ends the run: all faults are healed, the workload stops, and the final checks run."
+_COPIED_PANES = {"nodes": inspector.rows, "links": links.rows, "checker": checker.rows}
+
+
+class OwnController(LabController):
+    debugger_query_hint = "Press 4 to open the timeline, then type :why."
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        store = context.store
+        if store.view.nodes:
+            store.dispatch(r.StateChanged(replace(self._state, cursor=sorted_by_number(store.view.nodes)[0])))
+        if self.playback is None:
+            store.listen_to_events(self._quit_on_failure)
+
+    def start(self) -> None:
+        super().start()
+        if self._store.ui.has_lab and self.playback is None and self._store.view.traffic.phase == FAILED:
+            self._dashboard.request_quit()
+
+    def _quit_on_failure(self, batch: tuple[Event, ...]) -> None:
+        """Quit if the run cannot start or continue, so that its error is printed."""
+        if any(isinstance(event, PhaseChanged) and event.phase == FAILED for event in batch):
+            self._dashboard.request_quit()
+
+    def do(self, action: Action, key: str = "") -> None:
+        if action.name != "final-check":
+            super().do(action, key)
+        elif self._store.view.traffic.phase == RUNNING:
+            self._dashboard.confirm("finish", FINAL_CHECK_WARNING, "", partial(self.send, "finish"))
+        else:
+            self.send("finish")  # the response explains why there is nothing to finish
+
+    # ---- scrolling --------------------------------------------------------------------------------------------------
+
+    def move(self, by: int) -> None:
+        if self._dashboard.focused_pane() in ("stderr", "checker"):
+            self.scroll(-by)
+        else:
+            super().move(by)
+
+    def scroll(self, lines: int) -> None:
+        match self._dashboard.focused_pane():
+            case "stderr":
+                self._scroll_stderr(lines)
+            case "checker":
+                self._scroll_checker(lines)
+            case _:
+                super().scroll(lines)
+
+    def _scroll_stderr(self, by: int) -> None:
+        ui = self._store.ui
+        lines = stderr.matching_lines(self._store.view, ui)
+        scroll = max(0, min(ui.of(OwnState).stderr_scroll + by, len(lines) - 1))
+        self._set_state(stderr_scroll=scroll, stderr_until_us=lines[-1].at_us if scroll else 0)
+
+    def _scroll_checker(self, by: int) -> None:
+        for pane in self._dashboard.row_panes("checker"):
+            hidden = len(checker.all_rows(self._store.view, pane.cells)) - pane.lines_free
+            self._set_state(checker_scroll=max(0, min(self._store.ui.of(OwnState).checker_scroll - by, hidden)))
+
+    def _set_state(self, **fields: int) -> None:
+        self._store.dispatch(r.StateChanged(replace(self._store.ui.of(OwnState), **fields)))
+
+    def jump_to_newest(self) -> None:
+        super().jump_to_newest()
+        self._set_state(stderr_scroll=0, stderr_until_us=0)
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        """Follow the newest stderr line again when another node or filter is selected."""
+        if (before.of(LabState).cursor, before.filter) != (ui.of(LabState).cursor, ui.filter):
+            ui = ui.changed(OwnState, stderr_scroll=0, stderr_until_us=0)
+        return super().reconcile(before, ui)
+
+    # ---- text for the shell -----------------------------------------------------------------------------------------
+
+    def row_text(self) -> str:
+        pane = self._dashboard.focused_pane()
+        if pane == "stderr":
+            return self.pane_text(1)
+        if pane in _COPIED_PANES:
+            return text_of(_COPIED_PANES[pane](self._store.view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX))
+        return super().row_text()
+
+    def pane_text(self, lines: int) -> str:
+        if self._dashboard.focused_pane() != "stderr":
+            return super().pane_text(lines)
+        return "\n".join(line.text for line in stderr.visible_lines(self._store.view, self._store.ui)[-lines:])
+
+    def title(self) -> str:
+        view = self._store.view
+        if view.lab is None:
+            return APP_NAME
+        status = describe_verdict(view)[0].lower() or ("frozen" if view.frozen else view.traffic.phase)
+        return f"{APP_NAME}: {view.lab.workload}, {status}"
+
+    def quit_notice(self) -> QuitNotice:
+        """Ask for confirmation only while the run has no verdict."""
+        if self._store.view.traffic.phase not in (RUNNING, FINISHING):
+            return QuitNotice()
+        notice = super().quit_notice()
+        return notice._replace(warning=f"{notice.warning} The final checks run first.") if notice.warning else notice

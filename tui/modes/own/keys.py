@@ -1,0 +1,61 @@
+"""The keys and footer of the Live and Faults screens: the lab keys that suit any program, and the final check."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+
+from msgspec.structs import replace
+
+from tui.modes.lab import keys as lab_keys
+from tui.shell.action import Action
+from tui.shell.keys import GENERAL_KEYS
+from tui.shell.mode import Footer
+from tui.state import UiState
+
+_SHARED = (
+    *("cut", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
+    *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
+    *("command", "look-command"),
+)
+_DESCRIPTIONS = {
+    "restart": "Restart the target. It receives init again, and keeps its data directory.",
+    "freeze": "Freeze all nodes, clients and messages. Press again to resume. "
+    "Your program keeps real time, so its timers fire at once after a freeze.",
+    "filter": "Filter events, nodes and stderr by text.",
+    "inspect": "Show the counters and stderr of the selected node. In a replay: jump to the selected event.",
+    "live": "Nodes, links, checks, stderr and events.",
+}
+_FOOTER_GROUPS = (
+    {"cut": 1, "isolate": 5, "pause": 3, "crash": 2, "degrade": 6, "restart": 4},
+    {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 4, "final-check": 2},
+    {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
+    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **GENERAL_KEYS},
+)
+
+
+def redescribe(actions: Iterable[Action], descriptions: Mapping[str, str]) -> list[Action]:
+    """Return `actions` with the help texts replaced that `descriptions` has, by action name."""
+    return [replace(action, description=descriptions.get(action.name, action.description)) for action in actions]
+
+
+ACTIONS = (
+    *redescribe(
+        (action for action in lab_keys.ACTIONS if action.name in _SHARED or action.role == "replay"), _DESCRIPTIONS
+    ),
+    Action(
+        name="final-check",
+        scope="cluster",
+        keys=("C", "shift+c"),
+        key_label="C",
+        group="steer",
+        label="Check",
+        role="operator",
+        description="End the run: heal all faults, stop the workload, and run the final reads and checks.",
+        keywords="finish, verdict",
+    ),
+)
+
+
+def footer(ui: UiState) -> Footer:
+    hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
+    return Footer(_FOOTER_GROUPS, hidden, always_separated=True)

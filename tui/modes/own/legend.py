@@ -1,0 +1,52 @@
+"""The legends of the screens for user-supplied nodes."""
+
+from __future__ import annotations
+
+from tui.modes.lab.legend import FAULT_MEANINGS, REPLAY_SYMBOLS
+from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
+from tui.state import UiState
+from tui.widgets.legend import Legend, Symbol, node_symbol, symbols_from_table
+
+_NODE_SYMBOLS = [
+    node_symbol("leader", "leader, inferred from its messages (see --leader)"),
+    node_symbol("stale", "stale leader: still sends leader messages"),
+    node_symbol("follower", "running"),
+    *(node_symbol(state) for state in ("paused", "dead", "starting")),
+]
+_LEGENDS: dict[str, Legend] = {
+    "live": {
+        "Nodes": [
+            *_NODE_SYMBOLS,
+            Symbol("▸ •", "marked", "selected node, marked node", "> +"),
+            Symbol("A B", "side.a", "partition sides, largest first"),
+            Symbol("unread", "text", "lines on stdin that the node has not read"),
+            Symbol("pending", "text", "client requests without a response"),
+            Symbol("rtt", "text", "time from a request to the node's response"),
+        ],
+        "Links": [
+            Symbol("12", "text", "messages per second, including dropped ones"),
+            Symbol("╳", "bad", "partitioned"),
+            Symbol("∴", "warn", "dropping messages", ":"),
+            Symbol("~", "warn", "degraded"),
+            Symbol("‖3", "accent", "number of held messages", "=3"),
+        ],
+        "Checker": [
+            Symbol("✓", "good", "passed so far", "y"),
+            Symbol("✗", "bad", "violated"),
+            Symbol("?", "dim", "not decided, or checked at the end of the run"),
+        ],
+    },
+    "faults": {
+        "Faults": [
+            *symbols_from_table(
+                FAULT_GLYPHS, {kind: text for kind, text in FAULT_MEANINGS.items() if kind not in ("skew", "disk")}
+            ),
+            Symbol("#2", "key", "fault number, as in :heal 2"),
+        ],
+    },
+}
+
+
+def legend(ui: UiState) -> Legend:
+    """Return the legend of the Live or Faults screen."""
+    return {**_LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else _LEGENDS[ui.screen]

@@ -1,0 +1,70 @@
+"""The CHECKER pane: the verdict, the status of each check, the witness of a violation, and the client operations."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.view import ClusterView
+from tui.modes.own.panes.nodes import format_latency
+from tui.modes.own.state import OwnState
+from tui.modes.own.view import describe_verdict
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import count, fit, format_number, wrap_to_rows
+
+_LINES_MAX = 12  # of one check, witness line or note
+_GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    lines = all_rows(view, width)
+    first = max(0, min(ui.of(OwnState).checker_scroll, len(lines) - height))
+    shown = lines[first : first + height]
+    if (more := len(lines) - first - height) > 0 and height > 1:
+        shown[-1] = ((f" … {count(more + 1, 'more line')}", "dim"),)
+    return fit(shown, width, height, ascii=ui.ascii)
+
+
+def all_rows(view: ClusterView, width: int) -> list[Row]:
+    return [*_check_rows(view, width), *_result_rows(view, width), (), *_operation_rows(view, width)]
+
+
+def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
+    verdict, _, verdict_style = describe_verdict(view)
+    if verdict:
+        manual = " (manual)" if view.traffic.interventions else ""
+        yield ((" verdict: ", "dim"), (f"{verdict}{manual}", f"{verdict_style}+bold"))
+    for check in sorted(view.checks.values(), key=lambda check: check.state != "violated"):
+        glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
+        text = display_check(check.light) + (f": {check.evidence}" if check.evidence else "")
+        yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _LINES_MAX)
+
+
+def _result_rows(view: ClusterView, width: int) -> Iterator[Row]:
+    result = view.traffic.result
+    if result is None:
+        return
+    if result.vacuous:
+        yield from wrap_to_rows(f"vacuous: {result.vacuous}", width, "warn", " ? ", "warn", _LINES_MAX)
+    if result.witness:
+        yield ((" witness", "axis"),)
+    for line in result.witness:
+        yield from wrap_to_rows(line, width, "text", " · ", lines_max=_LINES_MAX)
+    for note in result.notes:
+        yield from wrap_to_rows(note, width, "dim", " note: ", lines_max=_LINES_MAX)
+
+
+def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:
+    counts = view.traffic.counts
+    facts = {}
+    if (ops := view.ops) is not None:
+        facts["operations"] = f"{format_number(ops.ok)} ok, {ops.failed} failed, {ops.unknown} unknown"
+        if ops.p99_us:
+            facts["latency"] = f"p50 {format_latency(ops.p50_us)}, p99 {format_latency(ops.p99_us)}"
+    if counts.timeouts:
+        facts["timeouts"] = f"{format_number(counts.timeouts)}, {count(counts.late, 'late response')}"
+    facts["messages"] = f"{format_number(counts.messages)} sent, {format_number(counts.dropped)} dropped"
+    if ops is not None and ops.invoked:
+        facts["per op"] = f"{counts.server_messages / ops.invoked:.1f} server messages"
+    for label, text in facts.items():
+        yield from wrap_to_rows(text, width, "text", f" {label:<11}")

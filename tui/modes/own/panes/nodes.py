@@ -1,0 +1,122 @@
+"""The NODES pane: each node's process, inferred role, resource usage, unread input and pending requests."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.traffic import NodeTraffic
+from cluster.telemetry.view import ClusterView, NodeView
+from tui.modes.lab.connectivity import is_partitioned, side_letter
+from tui.modes.lab.panes.live.nodes import order
+from tui.modes.lab.state import LabState
+from tui.modes.own.view import node_state, term_led, traffic_of
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.node_glyphs import shape
+from tui.widgets.drawing.spans import duration, fit, window_around
+
+# Input that has been unread for this long means that the node is not reading.
+UNREAD_WARNING_US: Micros = SECOND // 2
+_LEFT_CELLS = 23  # the cursor, name, side and state
+_STATE_CELLS = 12
+_STATE_NAMES = {"follower": "up", "dead": "down"}
+
+
+class _Column(NamedTuple):
+    """A numeric column. In a narrow pane, those with the lowest `priority` numbers stay."""
+
+    heading: str
+    cells: int
+    priority: int
+    cell: Callable[[NodeView, NodeTraffic], Span]
+
+
+def format_memory(size_bytes: int) -> str:
+    mebibytes = size_bytes / 2**20
+    return f"{mebibytes:.0f}M" if mebibytes < 10_000 else f"{mebibytes / 1024:.0f}G"
+
+
+def format_latency(latency_us: Micros) -> str:
+    return f"{latency_us / MS:.1f} ms" if latency_us < 100 * MS else duration(latency_us)
+
+
+def _counter(number: int, *, is_warning: bool = False) -> Span:
+    return str(number), "warn" if is_warning else "text" if number else "dim"
+
+
+def _if_running(node: NodeView, value: object) -> Span:
+    return (str(value), "text") if value and node.process != "down" else ("–", "dim")
+
+
+_COLUMNS = (
+    _Column("pid", 8, 5, lambda node, traffic: _if_running(node, node.pid)),
+    _Column("cpu", 5, 2, lambda node, traffic: _if_running(node, f"{traffic.cpu_percent:.0f}%")),
+    _Column("mem", 6, 3, lambda node, traffic: _if_running(node, format_memory(traffic.memory_bytes))),
+    _Column("restarts", 9, 4, lambda node, traffic: _counter(max(0, node.epoch - 1))),
+    _Column(
+        "unread",
+        7,
+        0,
+        lambda node, traffic: _counter(traffic.unread, is_warning=traffic.unread_age_us >= UNREAD_WARNING_US),
+    ),
+    _Column("pending", 8, 1, lambda node, traffic: _counter(traffic.pending)),
+    _Column(
+        "rtt",
+        9,
+        6,
+        lambda node, traffic: _if_running(node, traffic.round_trip_us and format_latency(traffic.round_trip_us)),
+    ),
+    _Column("sent", 9, 7, lambda node, traffic: _counter(traffic.sent)),
+    _Column("received", 10, 8, lambda node, traffic: _counter(traffic.received)),
+)
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the heading and the nodes around the selected one, grouped by partition side."""
+    columns = _columns_that_fit(width - _LEFT_CELLS)
+    nodes = order(view, ui)
+    cursor = ui.of(LabState).cursor
+    shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
+    left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"
+    heading = left.ljust(_LEFT_CELLS) + "".join(column.heading.rjust(column.cells) for column in columns)
+    table = [_node_row(view, ui, nodes[index], columns) for index in shown]
+    return fit([((heading, "axis"),), *table], width, height, ascii=ui.ascii)
+
+
+def _columns_that_fit(free_cells: int) -> list[_Column]:
+    kept = []
+    for column in sorted(_COLUMNS, key=lambda column: column.priority):
+        free_cells -= column.cells
+        if free_cells >= 0:
+            kept.append(column)
+    return [column for column in _COLUMNS if column in kept]
+
+
+def describe_state(view: ClusterView, node: NodeId) -> str:
+    """Name a node's state, with the term for a leader or stale leader: `leader t3`."""
+    state = node_state(view, node)
+    if state in ("leader", "stale") and (term := term_led(view, node)):
+        return f"{state} t{term}"
+    if state == "follower" and traffic_of(view, node).is_throttled:
+        return "throttled"
+    return _STATE_NAMES.get(state, state)
+
+
+def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[_Column]) -> Row:
+    node = view.nodes[name]
+    selection = ui.of(LabState)
+    is_selected = name == selection.cursor
+    state = node_state(view, name)
+    traffic = traffic_of(view, name)
+    spans: list[Span] = [
+        ("▸" if is_selected else " ", "marked"),
+        (("+" if ui.ascii else "•") if name in selection.marked else " ", "marked"),
+        (name.ljust(4), "title"),
+        (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
+        (f"{shape(state, ui.ascii)} {describe_state(view, name)[:_STATE_CELLS]:<{_STATE_CELLS}}", state),
+    ]
+    for column in columns:
+        text, style = column.cell(node, traffic)
+        spans.append((text.rjust(column.cells), style))
+    return tuple((text, f"{style}+cursor") for text, style in spans) if is_selected else tuple(spans)

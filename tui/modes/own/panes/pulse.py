@@ -1,0 +1,28 @@
+"""The summary bar: the check status, the leader, held messages, client operations and the program."""
+
+from __future__ import annotations
+
+from cluster.telemetry.view import ClusterView
+from tui.modes.own.view import describe_verdict, find_leader, term_led
+from tui.shell.privacy import redact_paths
+from tui.state import Row, Span, UiState
+from tui.widgets.drawing.spans import count, fit, format_number
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    if view.lab is None:
+        return []
+    verdict, reason, style = describe_verdict(view)
+    parts: list[Span] = [(view.lab.workload, "title"), (verdict or reason, style)]
+    if (leader := find_leader(view)) is not None:
+        term = term_led(view, leader)
+        parts.append((f"★ {leader} leads" + (f" term {term}" if term else ""), "leader"))
+    elif view.leader_terms:
+        parts.append(("no leader", "warn"))
+    if view.traffic.held:
+        parts.append((f"‖ {count(len(view.traffic.held), 'message')} held", "accent"))
+    if view.ops is not None:
+        parts.append((f"{format_number(view.ops.ok)} of {format_number(view.ops.invoked)} operations ok", "text"))
+    parts.append((redact_paths(view.lab.program), "dim"))
+    spans = [span for part in parts for span in ((" · ", "line"), part)]
+    return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)

@@ -1,0 +1,51 @@
+"""The STDERR pane: the newest stderr lines of the selected node that match the filter."""
+
+from __future__ import annotations
+
+from cluster.core.types import Micros
+from cluster.telemetry.traffic import StderrLine
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.state import LabState
+from tui.modes.own.state import OwnState
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import clock, fit
+
+_TIME_CELLS = 9
+
+
+def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    lines = visible_lines(view, ui)
+    if not lines:
+        text = f"no lines match {ui.filter!r}" if ui.filter else f"{ui.of(LabState).cursor} has not written to stderr"
+        return fit([((f" {text}", "dim"),)], width, height)
+    zero_us = view.lab.at_us if view.lab else 0
+    shown = [row for line in lines[-height:] for row in line_rows(line, zero_us, width)]
+    return fit(shown[-height:], width, height)
+
+
+def matching_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
+    """Return the selected node's lines that contain every filter word. While scrolled, later lines are left out."""
+    words = ui.filter.lower().split()
+    until_us = ui.of(OwnState).stderr_until_us
+    return [
+        line
+        for line in view.traffic.stderr.get(ui.of(LabState).cursor, ())
+        if (not until_us or line.at_us <= until_us) and all(word in line.text.lower() for word in words)
+    ]
+
+
+def visible_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
+    """Return the matching lines up to the scroll position."""
+    lines = matching_lines(view, ui)
+    return lines[: max(1, len(lines) - ui.of(OwnState).stderr_scroll)]
+
+
+def line_rows(line: StderrLine, zero_us: Micros, width: int) -> list[Row]:
+    """Break a line into rows after its time. Spaces are kept, because stack traces depend on their indentation."""
+    text = line.text.expandtabs(4)
+    cells = max(1, width - _TIME_CELLS)
+    time = f" {clock(line.at_us, zero_us)} "
+    return [
+        ((" " * _TIME_CELLS if start else time, "axis"), (text[start : start + cells], "text"))
+        for start in range(0, max(1, len(text)), cells)
+    ]

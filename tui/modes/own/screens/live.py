@@ -1,0 +1,68 @@
+"""The Live screen for user-supplied nodes: nodes, links, checks, stderr and events."""
+
+from __future__ import annotations
+
+from textual.app import ComposeResult
+from textual.containers import Horizontal, Vertical
+
+from cluster.telemetry.chapters import Position
+from tui.modes.lab.screens.base import LabScreen
+from tui.modes.lab.screens.live import EVENTS_LINES_MIN, FRAME_LINES
+from tui.modes.lab.state import LabState
+from tui.modes.own.state import OwnState
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.state import Row, UiState
+
+_TABLE_FRAME_LINES = 3  # the borders and the heading of the node table
+_LINKS_LINES_MIN = 6
+
+
+class OwnLiveScreen(LabScreen):
+    PANES = (
+        Pane("nodes", "NODES"),
+        Pane("links", "LINKS"),
+        Pane("checker", "CHECKER"),
+        Pane("stderr", "STDERR"),
+        Pane("events", "EVENTS"),
+    )
+    _ui = UiState()
+
+    def body(self) -> ComposeResult:
+        with Horizontal(id="above"):
+            with Vertical(id="left"):
+                yield self.framed("nodes")
+                yield self.framed("links")
+            yield self.framed("checker")
+        with Horizontal(id="below"):
+            yield self.framed("stderr")
+            yield self.framed("events")
+
+    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+        self._ui = ui
+        return super().repaint(view, ui, position)
+
+    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+        if pane == "links":
+            return (("  messages per second, from row to column", "dim"),)
+        if pane != "stderr":
+            return ()
+        scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.of(OwnState).stderr_scroll else ()
+        return ((f"  {self._ui.of(LabState).cursor}", "accent"), *scrolled)
+
+    def companions(self, focused: str, nodes: int) -> tuple[str, ...]:
+        """Show the events below the node table on a small terminal, if they fit."""
+        free_lines = self.size.height - FRAME_LINES - nodes - _TABLE_FRAME_LINES
+        return ("events",) if focused == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
+
+    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+        """Give the node table one line per node, as far as the links still fit below it."""
+        table_lines = nodes + _TABLE_FRAME_LINES
+        upper_lines = (self.size.height - FRAME_LINES) * 3 // 5
+        table = self.query_one("#nodes").styles
+        table.height = "1fr" if self.single else min(table_lines, upper_lines - _LINKS_LINES_MIN)
+        above = self.query_one("#above").styles
+        if stacked:
+            above.height = table_lines
+        else:
+            above.clear_rule("height")

@@ -1,0 +1,20 @@
+"""The UI state that the screens for user-supplied nodes add to `LabState`."""
+
+from __future__ import annotations
+
+from cluster.core.types import Micros
+from tui.state import ModeState
+
+
+class OwnState(ModeState, frozen=True):
+    """The scroll positions of the Live screen.
+
+    Attributes:
+        stderr_until_us: While the STDERR pane is scrolled, the time of its newest line. Later lines do not move it.
+        stderr_scroll: How many lines the STDERR pane is scrolled up, or 0 if it follows new lines.
+        checker_scroll: How many rows the CHECKER pane is scrolled down.
+    """
+
+    stderr_until_us: Micros = 0
+    stderr_scroll: int = 0
+    checker_scroll: int = 0

@@ -1,0 +1,58 @@
+"""Derives the state of user-supplied nodes and the verdict of their run from the cluster view."""
+
+from __future__ import annotations
+
+from cluster.core.types import NodeId
+from cluster.telemetry.check_names import display_check
+from cluster.telemetry.events import LightChanged
+from cluster.telemetry.roster import leader_of
+from cluster.telemetry.traffic import NodeTraffic
+from cluster.telemetry.view import ClusterView
+
+_PROCESS_STATES = {"down": "dead", "paused": "paused", "starting": "starting"}
+
+
+def find_leader(view: ClusterView) -> NodeId | None:
+    """Return the inferred leader. A freeze pauses all processes, but does not end the leader's term."""
+    if not view.frozen:
+        return leader_of(view)
+    return next((term.node for term in reversed(view.leader_terms) if not term.ended_us), None)
+
+
+def node_state(view: ClusterView, node: NodeId) -> str:
+    """Return a key of `node_glyphs.SHAPES`. A running node that is not known to lead is a "follower"."""
+    process = view.nodes[node].process
+    if process in _PROCESS_STATES and not (process == "paused" and view.frozen):
+        return _PROCESS_STATES[process]
+    if node == find_leader(view):
+        return "leader"
+    return "stale" if node in view.traffic.counts.stale_leaders else "follower"
+
+
+def term_led(view: ClusterView, node: NodeId) -> int:
+    """Return the last term in which a node was seen to lead, or 0 if there is none or its messages have no terms."""
+    terms = (term.term for term in reversed(view.leader_terms) if term.node == node)
+    return view.traffic.counts.stale_leaders.get(node) or next(terms, 0)
+
+
+def traffic_of(view: ClusterView, node: NodeId) -> NodeTraffic:
+    return next((each for each in view.traffic.counts.nodes if each.node == node), NodeTraffic(node))
+
+
+def first_violation(view: ClusterView) -> LightChanged | None:
+    return next((check for check in view.checks.values() if check.state == "violated"), None)
+
+
+def describe_verdict(view: ClusterView) -> tuple[str, str, str]:
+    """Return the verdict, its reason and its style. The verdict is "" until a check fails or the final checks end."""
+    if (violation := first_violation(view)) is not None:
+        return "VIOLATION", f"{display_check(violation.light)}: {violation.evidence}", "bad"
+    result = view.traffic.result
+    if result is None:
+        return "", "no violation so far", "good"
+    if result.vacuous:
+        return "VACUOUS", result.vacuous, "warn"
+    for check in view.checks.values():
+        if check.state == "unknown":
+            return "UNKNOWN", f"{display_check(check.light)}: {check.evidence}", "warn"
+    return "PASS", "all checks passed", "good"
