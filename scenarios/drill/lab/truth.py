@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import MS
 from scenarios.drill.ground_truth import EvidenceExample, GroundTruth, InjectedFault
-from scenarios.drill.lab import metric_names
+from scenarios.drill.lab import observer
 from scenarios.drill.lab.alerts import HIGH_LATENCY_US
 from scenarios.drill.lab.faults import (
     CRASHED_PROCESS,
@@ -66,13 +66,13 @@ def _explain_evidence(fault: LabFault, line: ObservedLine) -> str:
             return "a peer stopped receiving heartbeats"
         case "STALL" if is_faulty and fault.kind == STALLED_DISK:
             return "a write did not complete"
-        case metric_names.DISK_LATENCY if is_faulty and fault.kind == STALLED_DISK and value >= DISK_LATENCY_MIN_MS:
+        case observer.DISK_LATENCY if is_faulty and fault.kind == STALLED_DISK and value >= DISK_LATENCY_MIN_MS:
             return "the oldest pending write keeps getting older"
-        case metric_names.PEER_RTT if is_faulty and fault.kind == SLOW_LEADER and value >= RTT_MIN_MS:
+        case observer.PEER_RTT if is_faulty and fault.kind == SLOW_LEADER and value >= RTT_MIN_MS:
             return "the leader's round trips are slow"
-        case metric_names.REPLICATION_LAG if is_faulty and value >= LAG_MIN:
+        case observer.REPLICATION_LAG if is_faulty and value >= LAG_MIN:
             return "the node is behind the leader"
-        case metric_names.P99_LATENCY if value >= HIGH_LATENCY_US / MS:
+        case observer.CLIENT_LATENCY if value >= HIGH_LATENCY_US / MS:
             return "client requests are slow"
         case "ELECT" | "RESIGN" if _has_no_quorum(fault, line):
             return "the node cannot reach a quorum"
