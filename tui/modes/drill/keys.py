@@ -12,7 +12,7 @@ TOPICS = {"drill": "Drill"}
 
 # The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
-    {"acknowledge": 0, "severity": 3, "status-update": 2, "diagnose": 0, "mitigate": 0, "resolve": 0},
+    {"acknowledge": 0, "severity": 2, "status-update": 2, "diagnose": 0, "mitigate": 0, "resolve": 0},
     {
         "service": 3,
         "search": 1,

@@ -34,10 +34,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _lines(view: DrillView, change: Change, width: int, *, marked: bool) -> list[Row]:
     when = f"{'▸' if marked else ' '}{format_minutes(change.at_s):>5}  "
-    author = f"{change.author_label}  "
     release_id = view.release_ids.get(change.text, "") if change.author == "release" else ""
-    text = f"{release_id} {change.text}".strip()
-    first, *more = wrap_to_rows(text, width - 1, "text+cursor" if marked else "text", when + author)
+    author = f"{release_id or change.author_label}  "
+    first, *more = wrap_to_rows(change.text, width - 1, "text+cursor" if marked else "text", when + author)
     return [
         ((when, "cursor" if marked else "dim"), (author, "accent" if change.author == "trainee" else "warn"), first[1]),
         *more,
