@@ -132,7 +132,8 @@ class Initializer:
         if pipes.partial_output:
             return f"{node} wrote {quote(pipes.partial_output)} without a newline; end every message with one"
         if pipes.unread_lines and not handshake.last_output:
-            return f"{node} did not read {request} within {duration}; read messages from stdin, one per line"
+            advice = "read messages from stdin, or raise --init-timeout if it starts slowly"
+            return f"{node} did not read {request} within {duration}; {advice}"
         if handshake.last_output:
             return f"{node} sent no {request}_ok within {duration}; its last output was {quote(handshake.last_output)}"
         advice = "flush stdout" if request == "init" else "check --workload"

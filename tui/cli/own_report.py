@@ -21,6 +21,8 @@ _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
 )
+_SCRIPT_ORIGIN = "; script times count from there, and all others from the start of the lab"
+_VACUOUS = "vacuous run: "
 _WARNINGS_SHOWN_MAX = 10
 _LEADERS_SHOWN_MAX = 12
 
@@ -39,7 +41,7 @@ def derive_own_verdict(
         lines = [line for line in lines if line.overall.outcome not in _UNFINISHED]
     unknown = ""
     if traffic.result is not None and traffic.result.vacuous:
-        unknown = f"vacuous run: {traffic.result.vacuous}"
+        unknown = _VACUOUS + traffic.result.vacuous
     elif traffic.result is not None:
         undecided = (check for check in view.checks.values() if check.state == "unknown")
         unknown = next((f"{display_check(check.light)} is unknown: {check.evidence}" for check in undecided), "")
@@ -96,6 +98,7 @@ def build_own_document(reporter: Reporter, verdict: RunVerdict, exit_code: int) 
         "workload": lab.workload,
         "node_ids": list(lab.nodes),
         "log_dir": lab.log_dir,
+        "started_ms": to_ms(traffic.started_us) if traffic.started_us else None,
         "ops": {**shared["ops"], "timeouts": counts.timeouts, "late": counts.late},
         "messages": {"total": counts.messages, "server": counts.server_messages, "dropped": counts.dropped},
         "metrics": dict(result.metrics) if result else {},
@@ -125,7 +128,13 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
     ops = report["ops"]
     messages = report["messages"]
     manual = " (manual)" if report["interventions"] else ""
+    # A violation is explained by the rows of its check or script line.
+    reason = f": {report['reason'].removeprefix(_VACUOUS)}" if report["exit_code"] == ExitCode.UNKNOWN else ""
     return [
+        (
+            "started",
+            f"workload at {(report['started_ms'] or 0) / 1000:.1f} s{_SCRIPT_ORIGIN if report['script'] else ''}",
+        ),
         *_leader_rows(report["leaders"]),
         *[(f"fault #{fault['id']}", format_fault(fault)) for fault in report["faults"]],
         *script_rows(report["script"]),
@@ -141,7 +150,7 @@ def _build_rows(report: dict[str, Any]) -> list[Row]:
         *[("witness" if not number else "", line) for number, line in enumerate(report["witness"])],
         *[("note", note) for note in report["notes"]],
         ("logs", report["log_dir"]),
-        ("verdict", report["verdict"].upper() + manual),
+        ("verdict", report["verdict"].upper() + manual + reason),
     ]
 
 

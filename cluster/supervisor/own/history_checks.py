@@ -83,7 +83,8 @@ class BatchCheck:
         metrics = {name: float(value) for name, value in result.metrics.items()}
         if result.verdict is Verdict.INVALID:
             witness = tuple(line for anomaly in result.anomalies for line in explain_anomaly(anomaly))
-            return FinalResult(CheckStatus(VIOLATED, count, summary), witness, metrics=metrics)
+            # The first line repeats the summary.
+            return FinalResult(CheckStatus(VIOLATED, count, summary), witness[1:], metrics=metrics)
         if result.verdict is Verdict.VALID:
             return FinalResult(CheckStatus(OK, count, ""), metrics=metrics)
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""

@@ -140,7 +140,7 @@ def test_single_copy_passes(workload):
 def test_unreplicated_copies_fail_with_a_witness(workload):
     result = check_run(workload, lambda: Node(is_local=True, is_set=workload == "g-set").receive)
     assert result.status.state == "violated"
-    assert 1 < len(result.witness) < 60
+    assert 0 < len(result.witness) < 60
 
 
 def test_wrong_echo_fails():
