@@ -240,7 +240,7 @@ class LineClient:
         try:
             if self.store.ui.observer:
                 raise UsageError("this client is a read-only observer")
-            command = check_command(text, build_roster(self.store.view))
+            command = check_command(text, build_roster(self.store.view), self.store.view.dialect)
         except UsageError as error:
             verb = verb_at(text)
             more = (

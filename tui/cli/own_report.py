@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from cluster.core.types import SECOND
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.report import Reporter
@@ -65,7 +66,12 @@ def format_own_exit_summary(view: ClusterView) -> str:
     """Summarize a run in one line when the user quits."""
     if view.lab is None:
         return "the lab did not start"
-    parts = [f"{view.traffic.counts.messages} messages", f"{view.faults_total} fault{'s' * (view.faults_total != 1)}"]
+    minutes, seconds = divmod(max(0, view.now_us - view.lab.at_us) // SECOND, 60)
+    parts = [
+        f"ran {minutes}:{seconds:02}",
+        f"{view.traffic.counts.messages} messages",
+        f"{view.faults_total} fault{'s' * (view.faults_total != 1)}",
+    ]
     if view.ops is not None:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations succeeded")
     verdict = derive_own_verdict(view, (), is_interactive=True)

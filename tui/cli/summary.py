@@ -23,6 +23,10 @@ def format_exit_summary(view: ClusterView) -> str:
     """Summarize a lab in one line when the user quits: run time, faults, operations and check results."""
     if view.lab is None:
         return "the lab did not start"
+    if view.is_own:
+        from tui.cli.own_report import format_own_exit_summary
+
+        return format_own_exit_summary(view)
     minutes, seconds = divmod(max(0, view.now_us - view.lab.at_us) // SECOND, 60)
     parts = [
         f"ran {minutes}:{seconds:02}",
