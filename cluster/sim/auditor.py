@@ -1,8 +1,8 @@
-"""The final client of a simulated run, which reads the data back and counts the acknowledged writes that were lost.
+"""The final client of a simulated run, which reads the data back and checks that no acknowledged write was lost.
 
 The workload writes two kinds of keys: *hot keys*, which all clients share, and *slots*, each with a single writer and
-an increasing value. A write was lost if a slot holds less than its last acknowledged value. The count is only
-reported, and covers the slots of 64 clients; a run fails on the commit durability and linearizability checks instead.
+an increasing value. A write was lost if a slot holds less than its last acknowledged value. Slots that a script or the
+debugger has written are not checked, because they no longer have a single writer.
 
 The hot keys are read so that their histories end with a read. The linearizability checker can then detect the loss of a
 final write, which no other client would observe.
@@ -11,6 +11,7 @@ final write, which no other client would observe.
 from __future__ import annotations
 
 from cluster.check.acked_writes import count_acked
+from cluster.check.violation import Violation
 from cluster.core.kv.ops import Get, Operation, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS
@@ -18,17 +19,27 @@ from cluster.sim.clients import SLOTS, Client
 from cluster.sim.world import World
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.events import AckedCounted
+from cluster.telemetry.violations import ViolationDetail
+
+CHECK_NAME = "acked"  # as in a live lab
+# The scan is part of the trace hash, so its limit must stay constant up to this many clients, or old repros diverge.
+_SCAN_CLIENTS_MIN = 64
 
 
 class Auditor(Client):
-    """Reads the most recent hot keys, then scans all slots. Each read is repeated until it succeeds."""
+    """Reads the most recent hot keys, then scans all slots. Each read is repeated until it succeeds.
+
+    Once `finished` is true, `violation` describes the lost writes, or is None if there are none.
+    """
 
     def __init__(self, world: World) -> None:
         super().__init__(world, 0, 10 * MS)
         self._remaining_reads: list[Operation] = [
             *(Get(key) for key in world.checker.recent_keys),
-            Scan(SLOT_PREFIX, SLOTS * 64),  # the scan limit: the slots of 64 clients
+            Scan(SLOT_PREFIX, SLOTS * max(_SCAN_CLIENTS_MIN, len(world.clients))),
         ]
+        self._acked_before_read: dict[str, int] = {}
+        self.violation: Violation | None = None
         self.finished = False
 
     def _retry_policy(self) -> ClientPolicy:
@@ -41,19 +52,40 @@ class Auditor(Client):
         return f"no node had responded to {self._remaining_reads[0]}" if self._remaining_reads else ""
 
     def _choose(self) -> Operation:
+        """Return the next read, and note the writes that it must see. It may miss one that is acknowledged later."""
+        self._acked_before_read = {
+            slot: number for client in self._world.clients for slot, number in client.acked_slots.items()
+        }
         return self._remaining_reads[0]
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         if reply.outcome == "ok":
             if isinstance(operation, Scan):
-                self._count_acknowledged(reply)
+                self._check_slots(operation, reply)
             self._remaining_reads.pop(0)
         self.finished = not self._remaining_reads
         if not self.finished:
             super().on_finished(operation, reply)
 
-    def _count_acknowledged(self, reply: Reply) -> None:
-        """Compare the scanned slots with the acknowledged writes, and emit the counts as an event."""
-        acked = {slot: number for client in self._world.clients for slot, number in client.acked_slots.items()}
-        count = count_acked(acked, {slot: int(value) for slot, value in reply.items})
-        self._world.checker.check_event(AckedCounted(self._world.now, count.acked, count.lost, count.examples))
+    def _check_slots(self, scan: Scan, reply: Reply) -> None:
+        """Compare the scanned slots with the acknowledged writes, emit the counts, and record a loss in `violation`."""
+        world = self._world
+        acked = {slot: number for slot, number in self._acked_before_read.items() if slot not in world.user_keys}
+        if len(reply.items) == scan.limit:
+            # A user's keys with the slot prefix can push slots out of the scan.
+            last_key = reply.items[-1][0]
+            acked = {slot: number for slot, number in acked.items() if slot <= last_key}
+        count = count_acked(acked, {slot: int(value) for slot, value in reply.items if slot in acked})
+        world.checker.check_event(AckedCounted(world.now, count.acked, count.lost, count.examples))
+        if count.first_lost is None:
+            return
+        key, acknowledged, present = count.first_lost
+        values = (str(acknowledged), None if present is None else str(present))
+        self.violation = Violation(
+            CHECK_NAME,
+            world.now,
+            f"{count.lost} acknowledged {'write' if count.lost == 1 else 'writes'} lost: {count.examples[0]}",
+            witness=count.examples,
+            key=key,
+            detail=ViolationDetail(key=key, values=values, lost=count.lost),
+        )

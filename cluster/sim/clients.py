@@ -341,12 +341,17 @@ class SingleOperationClient(Client):
         self._failed = failed
         self._until_us = world.now + COMMAND_TIMEOUT_US
         self._succeeded = succeeded
+        if isinstance(operation, Put):
+            world.user_keys.add(operation.key)
 
     def _retry_policy(self) -> ClientPolicy:
         return self._world.policy.client
 
     def _choose(self) -> Operation:
         return self._requested_operation
+
+    def _remember_reply(self, operation: Operation, reply: Reply) -> None:
+        """Remember nothing: a user's key is not a slot, even if it has the slot prefix."""
 
     def _write_history_line(self, *_: object) -> None:
         """Record nothing: a user may write the same value twice, which the checker's history does not allow."""

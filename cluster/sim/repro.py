@@ -28,8 +28,8 @@ from cluster.text.plaintext import TextDecodeError, decode_text
 # the gossip rate, tuning and workload.
 VERSION: Final = 5
 # Raise this when a change to the protocols or the simulator alters the run of an existing seed. The repro corpus in the
-# tests detects that.
-SIMULATOR_REVISION: Final = 1
+# tests detects that. Revision 2 changed only runs with more than 64 clients, whose final scan now covers all slots.
+SIMULATOR_REVISION: Final = 2
 REPRO_BYTES_MAX: Final = 64 * 1024 * 1024
 _NO_VIOLATION = Violation("", 0, "")
 _FORMAT = re.compile(r"faultline repro ([1-9][0-9]{0,5})\Z")

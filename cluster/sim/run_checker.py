@@ -226,7 +226,7 @@ class RunChecker:
             self.counters.unknown += 1
         if line.key.startswith(SLOT_PREFIX):
             self.emit(line)
-            return  # a slot has one writer, and is checked by the count of acknowledged writes
+            return  # a slot has one writer, and is checked by the auditor
         if kind == "invoke" and line.key not in self._recent_hot_keys:
             self._add_hot_key(line.key)
         self.emit(line)

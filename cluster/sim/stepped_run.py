@@ -1,8 +1,8 @@
 """A simulation that the caller advances by any number of steps at a time.
 
 A run has three phases: random faults, the rest of the user's script, and recovery. In recovery all faults are healed,
-and the cluster must elect a leader and respond to the final reads. In a run with gossip checks, the gossip state
-must then converge.
+and the cluster must elect a leader and respond to the final reads, which must find every acknowledged write. In a run
+with gossip checks, the gossip state must then converge.
 
 Invariants:
 - The sizes of the `advance` calls do not affect the run or the step at which it ends.
@@ -148,6 +148,9 @@ class SteppedRun:
         while not world.gossip_checker.is_converged:  # the checker raises a violation if a node stops making progress
             yield _STEPS_BETWEEN_CHECKS
         world.checker.finish()
+        # Raised last, so that a run that also fails another check keeps the violation that its repro names.
+        if auditor.violation is not None:
+            raise ViolationFound(auditor.violation)
 
 
 def _start_recovery(world: World) -> Auditor:

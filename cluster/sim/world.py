@@ -104,6 +104,7 @@ class World:
         if self.script_run is not None and self.script_run.expects_writes:
             self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
+        self.user_keys: set[str] = set()  # the keys that a script or the debugger has tried to write
 
     def _link(self, source: Host, target: Host, environment: Any) -> Link:
         link = source.links[target.node] = Link(self, source, target, environment)
