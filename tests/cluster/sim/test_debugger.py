@@ -309,10 +309,10 @@ def test_blame_names_all_injected_bugs() -> None:
 @pytest.mark.parametrize(
     ("setup", "why"),
     [
-        (PARTITIONED, "no invariant is violated"),
+        (PARTITIONED, "no violation to analyze"),
         (
             msgspec.structs.replace(FAILING, mistakes=("retry_without_session",), seed=1),
-            "no invariant is violated|client-side",
+            "no violation to analyze|client-side",
         ),
     ],
 )
@@ -346,7 +346,7 @@ def test_why_violation_suggests_blame_outside_its_reasons() -> None:
         ("to 99999", "the run ends at step 3,0"),
         ("back", "'back 1' at step 0"),
         ("to 1h", "the run ends at "),
-        ("to violation", "no invariant is violated"),
+        ("to violation", "no violation to analyze"),
         ("to crash", "no match for 'crash'"),
         ("to m99999", "there is no message m99999"),
         ("why refused of n5", "no match for 'refused of n5'"),
