@@ -21,9 +21,10 @@ import msgspec
 
 from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
 from cluster.causes.export import Export
+from cluster.causes.participants import participant_number, sort_participants
 from cluster.causes.trace import RunTrace
 from cluster.commands import display_command
-from cluster.core.types import Micros, NodeId, node_number, sorted_by_number
+from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
 from cluster.telemetry.turns import START, SentMessage, Turn
@@ -34,6 +35,7 @@ _SLICE_SEPARATION_US: Final = 0.001  # separates two inputs of one node in the s
 _SLICE_MAX_US: Final = 100.0
 _PID: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
 _FAULT_TRACK: Final = _PID + 1  # the id of the first fault track
+_N0_TRACK: Final = _PID - 1  # Perfetto reserves the thread id 0
 _PHASE_ORDER: Final = ("X", "s", "f", "i")  # for events with the same timestamp
 
 
@@ -56,11 +58,15 @@ def export_chrome(trace: RunTrace, first: int, last: int) -> Export:
     ]
     # The sort is stable, so a leader term stays ahead of the slices that it contains.
     events.sort(key=lambda event: (float(event["ts"]), _PHASE_ORDER.index(event["ph"])))
-    tracks = {node_number(turn.node): turn.node for turn in turns} | {int(fault["tid"]): "faults" for fault in faults}
+    tracks = {_track_of(turn.node): turn.node for turn in turns} | {int(fault["tid"]): "faults" for fault in faults}
     document = json.dumps(
         {"traceEvents": [*_track_names(tracks), *events], "displayTimeUnit": "ms"}, ensure_ascii=False
     )
     return Export(escape_controls(document))
+
+
+def _track_of(participant: str) -> int:
+    return participant_number(participant) or _N0_TRACK
 
 
 def _slices_of(turns: list[Turn]) -> list[_Slice]:
@@ -83,7 +89,8 @@ def _track_names(tracks: dict[int, str]) -> Iterator[Event]:
     yield {"ph": "M", "name": "process_name", "pid": _PID, "args": {"name": "faultline"}}
     for number, name in sorted(tracks.items()):
         yield {"ph": "M", "name": "thread_name", "pid": _PID, "tid": number, "args": {"name": name}}
-        yield {"ph": "M", "name": "thread_sort_index", "pid": _PID, "tid": number, "args": {"sort_index": number}}
+        position = 0 if number == _N0_TRACK else number
+        yield {"ph": "M", "name": "thread_sort_index", "pid": _PID, "tid": number, "args": {"sort_index": position}}
 
 
 def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
@@ -111,7 +118,7 @@ def _turns(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator
         # Perfetto counts time from the first event of a file, which may be a part of a run.
         args = {"step": turn.step, "at": format_seconds(turn.at_us), "told": sentence, **transit, **changed}
         yield {
-            **_slice(node_number(turn.node), bounds.begin, bounds.end, turn.input_kind, turn.input_kind),
+            **_slice(_track_of(turn.node), bounds.begin, bounds.end, turn.input_kind, turn.input_kind),
             "args": args,
         }
 
@@ -127,7 +134,7 @@ def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> I
             continue
         if led:
             yield _slice(
-                node_number(turn.node),
+                _track_of(turn.node),
                 span.begin,
                 span.end if turn.input_kind == START else bounds.begin,
                 f"leader of term {led}",
@@ -136,7 +143,7 @@ def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> I
         spans[turn.node] = (term, bounds)
     for node, (led, span) in spans.items():
         if led:
-            yield _slice(node_number(node), span.begin, span.end, f"leader of term {led}", "leader")
+            yield _slice(_track_of(node), span.begin, span.end, f"leader of term {led}", "leader")
 
 
 def _term_led(trace: RunTrace, turn: Turn) -> int:
@@ -155,15 +162,15 @@ def _arrows(trace: RunTrace, turns: list[Turn], slices: list[_Slice]) -> Iterato
     }
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
-            if sent.number in received_slices:
+            if sent.number in received_slices and trace.sender_of(sent.number) is turn:  # an edit resends
                 common: Event = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PID}
-                yield {**common, "ph": "s", "ts": bounds.begin, "tid": node_number(sent.sender)}
+                yield {**common, "ph": "s", "ts": bounds.begin, "tid": _track_of(sent.sender)}
                 yield {
                     **common,
                     "ph": "f",
                     "bp": "e",
                     "ts": received_slices[sent.number].begin,
-                    "tid": node_number(sent.receiver),
+                    "tid": _track_of(sent.receiver),
                 }
 
 
@@ -181,7 +188,7 @@ def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
                 lost.setdefault((node, end.lost.at_us, describe_loss(end.lost)), []).append(sent)
     for (node, at_us, why), messages in lost.items():
         kinds = {sent.kind for sent in messages}
-        receivers = sorted_by_number({sent.receiver for sent in messages})
+        receivers = sort_participants({sent.receiver for sent in messages})
         what = (
             f"{kinds.pop()} to {', '.join(receivers)}"
             if len(messages) == len(receivers) and len(kinds) == 1
@@ -189,7 +196,7 @@ def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
         )
         mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {why}"}
         args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in messages]}
-        yield {**mark, "ts": float(at_us), "pid": _PID, "tid": node_number(node), "args": args}
+        yield {**mark, "ts": float(at_us), "pid": _PID, "tid": _track_of(node), "args": args}
 
 
 def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event]:

@@ -291,6 +291,10 @@ class TraceIncomplete(Claim, frozen=True):
     until: int | None
 
 
+class ChainCutOff(Claim, frozen=True):
+    """A long causal chain continues with the turn at this step."""
+
+
 class Omitted(Claim, frozen=True):
     """The claims left out of the middle of a long answer. They are displayed only as a count."""
 

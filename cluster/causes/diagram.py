@@ -20,10 +20,11 @@ from itertools import takewhile
 
 import msgspec
 
-from cluster.causes.explainer import ProtocolSet, Traffic
+from cluster.causes.explainer import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import LightChanged, ProcessChanged
+from cluster.telemetry.observed import Delivered
 from cluster.telemetry.turns import (
     RECORD,
     START,
@@ -241,7 +242,8 @@ class Diagram:
         sent = delivery.sent
         kind = protocols.message_kinds[sent.kind]
         late = kind.awaited_by not in ("", before)
-        routine = (kind.traffic is not Traffic.NOTABLE or late) and not _has_visible_effect(protocols, turn)
+        is_manual = isinstance(turn.input, Delivered) and turn.input.message.record.is_manual
+        routine = (protocols.is_routine(sent) or late) and not is_manual and not _has_visible_effect(protocols, turn)
         content = protocols.grouping_key(sent)
         broadcast = None if kind.is_response else (sent.step, sent.sender, sent.kind, content, routine)
         responses = (turn.node, sent.kind, content) if kind.is_response else None
@@ -295,8 +297,9 @@ class Diagram:
         key = (sent.step, sent.sender, sent.kind, lost.where, lost.why, lost.fault)
         row = self._joinable_row(key, lost.at_us)
         if row is None:
+            routine = self.trace.protocols.is_routine(sent, lost)
             row = self._joinable[key] = self._new_row(
-                LOSS, lost.step, lost.at_us, routine=kind.traffic is not Traffic.NOTABLE, message_kind=sent.kind
+                LOSS, lost.step, lost.at_us, routine=routine, message_kind=sent.kind
             )
         else:
             row.join(lost.step)

@@ -22,7 +22,7 @@ import msgspec
 
 from cluster.causes.claims import Claim, Handled, MessageSummary
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import SentMessage, TraceReport, Turn, Value
+from cluster.telemetry.turns import LostMessage, SentMessage, TraceReport, Turn, Value
 from cluster.telemetry.violations import ViolationDetail
 
 if TYPE_CHECKING:
@@ -170,6 +170,10 @@ class Explainer:
         """Find the turn that decided to send a message, if the message left in the later turn `sender`."""
         return None
 
+    def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+        """Find the ids of the messages that `turn` decided to send, and that left in later turns."""
+        return ()
+
     def explain_pattern(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> list[Claim] | None:
@@ -212,7 +216,16 @@ class Explainer:
 
 
 class ProtocolSet:
-    """The explainers of a run's protocols, with their tables merged. If several could answer, the first one does."""
+    """The explainers of a run's protocols, with their tables merged. If several could answer, the first one does.
+
+    Attributes:
+        is_observed: Whether the trace was observed from outside the nodes. Its messages are then JSON text of any
+            type, and most of the nodes' state is unknown.
+        chain_turns_max: The number of turns after which a causal chain is cut off, or 0 to follow it to its end.
+    """
+
+    is_observed = False
+    chain_turns_max = 0
 
     def __init__(self, *explainers: Explainer) -> None:
         self.explainers = explainers
@@ -228,6 +241,15 @@ class ProtocolSet:
 
     def _kinds_with(self, traffic: Traffic) -> frozenset[str]:
         return frozenset([name for name, kind in self.message_kinds.items() if kind.traffic is traffic])
+
+    def add_kind(self, kind: MessageKind, owner: Explainer) -> None:
+        """Add a kind of message that was discovered while tracing."""
+        self.message_kinds[kind.name] = kind
+        self._owners[kind.name] = owner
+
+    def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
+        """Return whether the diagram may collapse the message's delivery, or its loss."""
+        return self.message_kinds[sent.kind].traffic is not Traffic.NOTABLE
 
     def explainer_of_invariant(self, invariant: str) -> Explainer:
         """Return the explainer that lists an invariant, or else the first one."""

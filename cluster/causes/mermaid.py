@@ -13,8 +13,9 @@ from typing import Final
 
 from cluster.causes.descriptions import describe_effects, describe_external_event, describe_loss, message_content
 from cluster.causes.export import Export
+from cluster.causes.participants import sort_participants
 from cluster.causes.trace import RunTrace
-from cluster.core.types import NodeId, sorted_by_number
+from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import ExternalEvent, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_mermaid
@@ -54,7 +55,7 @@ def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
     receivers = {
         sent.receiver for turn in turns for sent in turn.sent if sent.kind not in trace.protocols.periodic_kinds
     }
-    return sorted_by_number(active | receivers or {turn.node for turn in trace.turns})
+    return sort_participants(active | receivers or {turn.node for turn in trace.turns})
 
 
 def _lines(trace: RunTrace, all_nodes: str, first: int, last: int) -> Iterator[tuple[int, str]]:

@@ -26,6 +26,7 @@ from cluster.core.effects import FromClients, FromGossip, FromPeer, Met, Order, 
 from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
+from cluster.telemetry.observed import Delivered
 from cluster.telemetry.turns import DISK, RECORD, START, ExternalEvent, LostMessage, SentMessage, Turn
 
 # ---- messages --------------------------------------------------------------------------------------------------------
@@ -79,7 +80,7 @@ def _input_of(protocols: ProtocolSet, turn: Turn, message_id: int) -> claims.Inp
     if turn.input_kind == START:
         return claims.StartInput()
     match turn.input:
-        case FromPeer() | FromGossip():
+        case FromPeer() | FromGossip() | Delivered():
             summary = MessageSummary(message_id, turn.input_kind, turn.sender, turn.node)
             return MessageInput(protocols.summarize(summary, turn.input.message))
         case Tick():

@@ -12,10 +12,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes.explainer import Argument, EventType, ProtocolSet
+from cluster.causes.participants import is_node
 from cluster.causes.patterns import BECOMES, MESSAGE, OPERATORS, Condition, Pattern, Targets, event_types
 from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
-from cluster.core.types import is_node_id
 
 NUMBER = re.compile(r"[0-9]{1,12}\Z")
 ROLES: Final = ("leader", "followers")
@@ -80,9 +80,13 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     - `KIND [from NODES] [to NODES] [lost] [with FIELD > 1 and …]`
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
+
+    In an observed trace, any other word is text to find in a message's body.
     """
     start = line.column - 1
-    node = line.take("") if is_node_id(line.next) else None
+    if protocols.is_observed and line.next and not is_node(line.next) and not _is_event(line.next, protocols):
+        return replace(_read_observed_message(line, protocols), text=_pattern_text(line, start))
+    node = line.take("") if is_node(line.next) else None
     pattern = _read_event(line, protocols, () if node is None else (node.key,))
     if pattern is not None:
         return replace(pattern, text=_pattern_text(line, start))
@@ -108,6 +112,36 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
         lost=lost,
         conditions=conditions,
     )
+
+
+def _is_event(word: str, protocols: ProtocolSet) -> bool:
+    aliases = (alias for event in event_types(protocols).values() for alias in event.aliases)
+    return word in (*event_names(protocols), *aliases) and word not in protocols.message_kinds
+
+
+def _read_observed_message(line: WordReader, protocols: ProtocolSet) -> Pattern:
+    """Parse `[TYPE] [TEXT…] [from NAMES] [to NAMES] [lost] [with FIELD > 1]`, in any order.
+
+    `containing TEXT` marks a word as text even if it is a keyword or a message type.
+    """
+    kinds = {name.lower(): name for name in protocols.message_kinds}
+    pattern = Pattern(text="", event=MESSAGE)
+    while line.next:
+        word = line.take("")
+        if word.key == "from":
+            pattern = replace(pattern, sender=tuple(line.take("a node").key.split(",")))
+        elif word.key == "to":
+            pattern = replace(pattern, receiver=tuple(line.take("a node").key.split(",")))
+        elif word.key in ("lost", "dropped"):
+            pattern = replace(pattern, lost=True)
+        elif word.key == "with":
+            pattern = replace(pattern, conditions=tuple(_conditions(line, None)))
+        elif word.key in kinds:
+            pattern = replace(pattern, kinds=(*pattern.kinds, kinds[word.key]))
+        elif word.key != MESSAGE:
+            term = line.take("text to find") if word.key == "containing" else word
+            pattern = replace(pattern, terms=(*pattern.terms, term.text))
+    return pattern
 
 
 def event_names(protocols: ProtocolSet) -> tuple[str, ...]:
@@ -161,13 +195,16 @@ def read_targets(line: WordReader) -> Targets:
     word = line.take("a node, 'leader' or 'followers'")
     atoms = tuple(word.key.split(","))
     for atom in atoms:
-        if atom not in ROLES and not is_node_id(atom):
+        if atom not in ROLES and not is_node(atom):
             raise invalid_word(Word(atom, word.column), "a node, 'leader' or 'followers'", ROLES)
     return atoms
 
 
-def _conditions(line: WordReader, fields: Sequence[str]) -> list[Condition]:
-    """Parse conditions such as `term > 1 and granted = yes`. Spaces around an operator are optional."""
+def _conditions(line: WordReader, fields: Sequence[str] | None) -> list[Condition]:
+    """Parse conditions such as `term > 1 and granted = yes`. Spaces around an operator are optional.
+
+    `fields` are the valid field names, or None if they are unknown.
+    """
     conditions = []
     while True:
         word = line.take("a field such as term")
@@ -175,7 +212,7 @@ def _conditions(line: WordReader, fields: Sequence[str]) -> list[Condition]:
         while len(pieces) < 3:
             pieces += [piece for piece in _OPERATOR.split(line.take("a comparison such as '> 1'").text) if piece]
         field, operator, value, *more = pieces
-        if field not in fields:
+        if fields is not None and field not in fields:
             raise invalid_word(Word(field, word.column), "a message field", fields)
         if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER.match(value)):
             raise invalid_word(Word(" ".join(pieces), word.column), "a comparison such as 'term > 1'")

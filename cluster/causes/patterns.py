@@ -14,7 +14,9 @@ message. `start`, `crash` and `pause` use the role that the node had just before
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from functools import cache
+from functools import lru_cache
+from heapq import merge
+from operator import attrgetter
 from typing import Final
 
 import msgspec
@@ -27,6 +29,7 @@ from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
+from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
 
 Targets = tuple[str, ...]  # node names, or the roles "leader" and "followers"
@@ -63,6 +66,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
         kinds: The message kinds to match, such as "RequestVote"; empty for any.
         lost: Whether to match lost messages instead of received ones.
         conditions: The comparisons that a message must satisfy, such as `term > 1`.
+        terms: The words or values that an observed message's body must contain. Lost messages then match too.
         value: The event's argument, such as a role, an index or a key; "" for any.
         at_nodes: The nodes at which the event occurs; empty for any.
         subjects: The nodes that the event is about, such as the suspected ones; empty for any.
@@ -75,6 +79,7 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
     receiver: Targets = ()
     lost: bool = False
     conditions: tuple[Condition, ...] = ()
+    terms: tuple[str, ...] = ()
     value: str = ""
     at_nodes: Targets = ()
     subjects: Targets = ()
@@ -117,7 +122,7 @@ _COMMON_EVENTS: Final = (
 )
 
 
-@cache
+@lru_cache(maxsize=8)
 def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
     """Return the events, other than messages, that a pattern can match, by name."""
     own = [event for explainer in protocols.explainers for event in explainer.events]
@@ -126,7 +131,10 @@ def event_types(protocols: ProtocolSet) -> Mapping[str, EventType]:
 
 def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
     """Yield the matches after step `after`, oldest first."""
-    if pattern.event == MESSAGE:
+    if pattern.terms and not pattern.lost:
+        received = _hits_of_received(trace, pattern, after)
+        yield from merge(received, _hits_of_lost(trace, pattern, after), key=attrgetter("step"))
+    elif pattern.event == MESSAGE:
         yield from _hits_of_lost(trace, pattern, after) if pattern.lost else _hits_of_received(trace, pattern, after)
     elif pattern.event in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
@@ -184,6 +192,7 @@ def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bo
         and _is_among_targets(trace, sent.sender, pattern.sender, sent.step)
         and _is_among_targets(trace, sent.receiver, pattern.receiver, sent.step)
         and all(meets_condition(sent, condition) for condition in pattern.conditions)
+        and all(isinstance(sent.message, ObservedMessage) and sent.message.contains(term) for term in pattern.terms)
     )
 
 

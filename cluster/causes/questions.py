@@ -50,7 +50,7 @@ def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]
         newest = hit
     if newest is None:
         return []
-    if pattern.lost:
+    if newest.message and trace.handler_of(newest.message) is None:  # it was lost
         return why_message(trace, newest.message)
     turn = matching_turn(trace, pattern, newest)
     if turn is None:

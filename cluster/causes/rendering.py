@@ -26,6 +26,7 @@ _LOSS_CAUSES: Final = {
     "throttle": "throttle queue was full",
     "down": "receiver down",
     "full": "receiver paused, buffers full",
+    "overflow": "the receiver's queue was full",
     "dropped": "dropped by the user",
 }
 GAP_PERIODS: Final = {
@@ -251,6 +252,11 @@ def _witnessed(claim: claims.Witnessed) -> str:
 @render.register
 def _client_requested(claim: claims.ClientRequested) -> str:
     return f"{claim.node} receives a client request ({operation_text(claim.operation)})"
+
+
+@render.register
+def _chain_cut_off(claim: claims.ChainCutOff) -> str:
+    return f"… the chain continues: type 'why {claim.step}'"
 
 
 @render.register

@@ -14,8 +14,9 @@ from typing import Final
 
 from cluster.causes.descriptions import describe_loss, describe_turn
 from cluster.causes.export import Export
+from cluster.causes.participants import sort_participants
 from cluster.causes.trace import RunTrace
-from cluster.core.types import SECOND, NodeId, sorted_by_number
+from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.turns import SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_line
 
@@ -47,7 +48,7 @@ def _events(trace: RunTrace, first: int, last: int) -> Iterator[tuple[str, NodeI
             clock[node] = max(count, clock.get(node, 0))
         if _is_shown(trace, turn):
             clock[turn.node] = clock.get(turn.node, 0) + 1
-            yield _text(trace, turn), turn.node, {node: clock[node] for node in sorted_by_number(clock)}
+            yield _text(trace, turn), turn.node, {node: clock[node] for node in sort_participants(clock)}
         known = dict(clock)
         for message in turn.sent:
             if message.kind not in trace.protocols.background_kinds:

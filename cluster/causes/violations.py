@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
+import msgspec
+
 from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.explainer import ViolationSubject
@@ -25,6 +27,16 @@ class CitedObservation(Protocol):
     def at_us(self) -> Micros: ...
     @property
     def text(self) -> str: ...
+
+
+class RecordedViolation(msgspec.Struct, frozen=True):
+    """The first violation that one of the lab's checkers reported."""
+
+    check_name: str
+    evidence: str
+    at_us: Micros
+    witness: tuple[str, ...] = ()
+    observations: tuple[CitedObservation, ...] = ()
 
 
 def list_violations(trace: RunTrace) -> list[tuple[int, LightChanged]]:

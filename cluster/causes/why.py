@@ -48,7 +48,12 @@ def causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     At each turn, a protocol may supply the causes. Otherwise, the cause is the turn that produced the input.
     """
     current: Turn | Gap | None = turn
+    turns = 0
     while isinstance(current, Turn):
+        turns += 1
+        if 0 < trace.protocols.chain_turns_max < turns:
+            yield claims.ChainCutOff(current.step)
+            return
         yield claim_of_turn(trace, current)
         if current.input_kind == RECORD:
             yield from node_states(trace, current.node, current.step)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.causes.lab.recorded_run import RecordedRun
+from cluster.causes.own.run import ObservedRun
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import is_node_id
 from cluster.session.recording import Recording
@@ -53,6 +54,17 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
                 raise UsageError(
                     f"{name}: the recorded {change.field} of {turn.node} has the wrong type: {change.after!r:.40}"
                 )
+    return run
+
+
+def load_observed_run(recording: Recording) -> ObservedRun:
+    """Build the run of a recorded lab of user-supplied nodes, whose messages are among its events."""
+    opened = recording.event(0)
+    assert isinstance(opened, LabOpened), "`Recording` checks the first event"
+    run = ObservedRun(opened, over=True)
+    for event in recording.events(1, recording.count):
+        run.add_event(event)
+    run.settle(END_OF_TIME_US)
     return run
 
 

@@ -30,6 +30,7 @@ from cluster.core.raft.ready import Froze, Persisted, RaftEvent, RoleChanged, Ti
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
 from cluster.telemetry.gossip_trace import GossipTraceReport
+from cluster.telemetry.observed import Delivered, ObservedInput, ObservedMessage
 
 Value = int | str | None
 TraceReport = RaftEvent | GossipTraceReport
@@ -125,7 +126,7 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
     sender: NodeId
     receiver: NodeId
     kind: str  # of MESSAGE_KINDS
-    message: RaftMessage | GossipMessage
+    message: RaftMessage | GossipMessage | ObservedMessage
 
     @property
     def term(self) -> int:
@@ -136,6 +137,8 @@ class SentMessage(msgspec.Struct, frozen=True, gc=False):
     @property
     def fields(self) -> dict[str, int | str]:
         """The message's scalar fields by name. Tuples and bytes are replaced by their lengths."""
+        if isinstance(self.message, ObservedMessage):
+            return {**self.message.numeric_fields()}
         found = {name: getattr(self.message, name) for name in self.message.__struct_fields__}
         return {
             name: len(value) if isinstance(value, tuple | bytes) else value
@@ -150,7 +153,7 @@ class LostMessage(msgspec.Struct, frozen=True, gc=False):
     Attributes:
         where: "sender" if it was never sent, or "receiver" if it was lost on arrival.
         why: "cut" (partition), "loss", "throttle" (link buffer full), "down" (no process), "full" (the paused
-            receiver's buffers are full) or "dropped" (by the user).
+            receiver's buffers are full), "overflow" (the router's queue is full) or "dropped" (by the user).
         fault: The ID of the responsible fault, or 0.
     """
 
@@ -184,7 +187,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     node: NodeId
     input_kind: str
     trigger: int
-    input: ReplicaInput
+    input: ReplicaInput | ObservedInput
     changed: tuple[FieldChange, ...]
     sent: tuple[SentMessage, ...]
     writes: tuple[int, ...]
@@ -197,7 +200,12 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     @property
     def sender(self) -> NodeId:
         """The sender of the input message, or "" if the input is not a message."""
-        return self.input.sender if isinstance(self.input, FromPeer | FromGossip) else ""
+        return self.input.sender if isinstance(self.input, FromPeer | FromGossip | Delivered) else ""
+
+    @property
+    def is_observed(self) -> bool:
+        """Whether the turn is a router's observation of a user-supplied node, instead of a node's own report."""
+        return isinstance(self.input, ObservedInput)
 
     @property
     def why(self) -> str:

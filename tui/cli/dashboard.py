@@ -14,6 +14,7 @@ import signal
 import sys
 from collections.abc import Awaitable, Callable
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -148,7 +149,7 @@ async def _show(
 
     script = script or ScriptTracker()
     if initial.is_own:
-        return await _show_own(build_app(session, initial, ui, theme, DashboardOptions()), session, script)
+        return await _show_own(session, initial, ui, theme, script)
     options = DashboardOptions([IncidentsMode(runs_home())], on_start=_collect_trace if is_traced else None)
     app = build_app(session, initial, ui, theme, options)
     signalled = await run_app(app, session, script, splash)
@@ -166,11 +167,16 @@ async def _show(
     return GOOD if ui.mode == "REPLAY" else int(derive_interactive_verdict(app.store.view, script).code)
 
 
-async def _show_own(app: FaultlineApp, session: Session, script: ScriptTracker) -> int:
+async def _show_own(session: Session, initial: ClusterView, ui: UiState, theme: str, script: ScriptTracker) -> int:
     """Run the dashboard on user-supplied nodes, then the final checks. Print the verdict and return its exit code."""
+    from tui.app import DashboardOptions
+    from tui.cli.output_files import write_atomically
     from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
     from tui.cli.own_report import derive_own_verdict
+    from tui.modes.own.mode import OwnTimelineMode
 
+    timeline = OwnTimelineMode(write=lambda name, data: write_atomically(Path(name), data))
+    app = build_app(session, initial, ui, theme, DashboardOptions([timeline]))
     store = app.store
     is_interrupted = False
 

@@ -259,12 +259,16 @@ def _is_recording(path: str) -> bool:
 def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
     """Load a recording into a debugger and close it. Raise `UsageError` if it has no messages."""
     from cluster.causes.debugger import ReadOnlyDebugger
-    from cluster.session.recorded_trace import load_recorded_run
+    from cluster.session.recorded_trace import load_observed_run, load_recorded_run
+    from cluster.telemetry.events import LabOpened
+    from cluster.telemetry.traffic import OWN
 
     try:
         if recording.damage_warning:
             print_error(recording.damage_warning, GOOD)
-        run = load_recorded_run(recording)
+        opened = recording.event(0)
+        is_own = isinstance(opened, LabOpened) and opened.kind == OWN
+        run = load_observed_run(recording) if is_own else load_recorded_run(recording)
         if run.gap_warning:
             print_error(f"{path}: {run.gap_warning}", GOOD)
         return ReadOnlyDebugger(run, _write)

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
     from cluster.core.types import Micros
     from cluster.telemetry.control import LabSpec
+    from cluster.telemetry.events import LabOpened
     from tui.modes.debugger.controller import DebuggedRun
 
 
@@ -29,16 +30,15 @@ def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, divergence_warni
 
     `divergence_warning` is a warning that the run differs from the recorded one, or "".
     """
+    from cluster.causes.own.run import ObservedRun
     from cluster.sim.debugger import Debugger
     from tui.cli.dashboard import require_terminal
     from tui.modes.debugger.run import DebugRun
 
     require_terminal()
-    asyncio.run(
-        _run_debugger_screen(
-            DebugRun(debugger, source, divergence_warning), "" if isinstance(debugger, Debugger) else "recorded"
-        )
-    )
+    run = DebugRun(debugger, source, divergence_warning)
+    own_lab = debugger.run.opened if isinstance(debugger.run, ObservedRun) else None
+    asyncio.run(_run_debugger_screen(run, "" if isinstance(debugger, Debugger) else "recorded", own_lab))
     if divergence_warning:
         return print_error(divergence_warning, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION
@@ -66,13 +66,15 @@ async def _debug_live_lab(spec: LabSpec, write: WriteFile, for_us: Micros) -> in
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
-async def _run_debugger_screen(run: DebuggedRun, source: str) -> None:
+async def _run_debugger_screen(run: DebuggedRun, source: str, own_lab: LabOpened | None = None) -> None:
+    """Show `run` without a session. `own_lab` describes the lab of a run of user-supplied nodes."""
     from cluster.session.idle import IdleSession
-    from cluster.telemetry.view import EMPTY
+    from cluster.telemetry.view import ClusterView
     from tui.app import DashboardOptions, FaultlineApp
     from tui.cli.dashboard import build_app, run_app
     from tui.modes.debugger.mode import DebuggerMode
     from tui.modes.debugger.state import DebuggerState
+    from tui.modes.own.mode import OwnTimelineMode
     from tui.state import UiState
 
     def begin(app: FaultlineApp) -> None:
@@ -80,5 +82,6 @@ async def _run_debugger_screen(run: DebuggedRun, source: str) -> None:
 
     session = IdleSession()
     ui = UiState(screen="time", has_lab=False).updated(DebuggerState(source=source))
-    app = build_app(session, EMPTY, ui, "", DashboardOptions([DebuggerMode(run)], begin))
+    mode = DebuggerMode(run) if own_lab is None else OwnTimelineMode(run)
+    app = build_app(session, ClusterView(lab=own_lab), ui, "", DashboardOptions([mode], begin))
     await run_app(app, session)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
+from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import RunVerdict
@@ -28,16 +29,20 @@ def _is_unfinished(view: ClusterView) -> bool:
 
 
 async def run_final_checks(session: Session, store: Store) -> bool:
-    """Finish the run, and feed its events to `store` until it has a verdict. Return False if a signal interrupts."""
+    """Finish the run, and feed its events to `store` until it has a verdict. Return False if a signal interrupts.
+
+    Raise `FaultlineError` if the connection to the lab is lost.
+    """
     interrupt = asyncio.Event()
     stop_on_signals(interrupt)
-    checks = asyncio.create_task(_finish(session, store))
-    interrupted = asyncio.create_task(interrupt.wait())
-    await asyncio.wait({checks, interrupted}, return_when=asyncio.FIRST_COMPLETED)
-    interrupted.cancel()
-    if checks.done():
-        checks.result()
-    checks.cancel()
+    try:
+        async with asyncio.TaskGroup() as tasks:
+            waits = [tasks.create_task(_finish(session, store)), tasks.create_task(interrupt.wait())]
+            await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+            for task in waits:
+                task.cancel()
+    except* FaultlineError as errors:
+        raise errors.exceptions[0] from None
     return not interrupt.is_set()
 
 

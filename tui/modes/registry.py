@@ -23,6 +23,6 @@ def load_modes(*extra: Mode[Any]) -> ModeSet:
 
 def load_own_modes(*extra: Mode[Any]) -> ModeSet:
     """Return the modes for a lab of user-supplied nodes, which replace the built-in ones, and `extra`."""
-    from tui.modes.own.mode import OwnMode  # the built-in lab never needs it
+    from tui.modes.own.mode import OwnMode, OwnTimelineMode  # the built-in lab never needs them
 
-    return ModeSet((OwnMode(), *extra))
+    return ModeSet((OwnMode(), OwnTimelineMode(), *extra))

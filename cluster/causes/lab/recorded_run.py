@@ -14,28 +14,16 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from typing import Final
 
-import msgspec
-
 from cluster.causes.lab.merging import TraceMerger, WireMessage
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import Hit, Pattern, find_hits
 from cluster.causes.trace import RunTrace, TracedMessage
-from cluster.causes.violations import CitedObservation
+from cluster.causes.violations import RecordedViolation
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Event, LabOpened, LightChanged, NodeEnlisted
 from cluster.telemetry.turns import SentMessage
 
 STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
-
-
-class RecordedViolation(msgspec.Struct, frozen=True):
-    """The first violation that one of the lab's checkers reported."""
-
-    check_name: str
-    evidence: str
-    at_us: Micros
-    witness: tuple[str, ...] = ()
-    observations: tuple[CitedObservation, ...] = ()
 
 
 class RecordedRun:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.causes import debug_commands
+from cluster.causes.explainer import ProtocolSet
 from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.pattern_parser import pattern_names
 from cluster.commands import verb_at
@@ -87,9 +88,9 @@ def _pattern_continuations(words: list[str], last_word: str, nodes: tuple[NodeId
     return ()
 
 
-def complete_pattern(text: str) -> tuple[str, ...]:
+def complete_pattern(text: str, protocols: ProtocolSet = PROTOCOLS) -> tuple[str, ...]:
     """Return the search patterns that start with `text`."""
-    return tuple(word for word in _PATTERNS if word.lower().startswith(text.lower()))
+    return tuple(word for word in pattern_names(protocols) if word.lower().startswith(text.lower()))
 
 
 def _verbs(is_live: bool) -> tuple[str, ...]:

@@ -17,7 +17,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
@@ -41,7 +41,7 @@ from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller
 from tui.shell.prompts import CommandLine
-from tui.state import UiState
+from tui.state import PreviewLine, UiState
 
 if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
@@ -89,8 +89,8 @@ class DebuggerController(Controller):
             dashboard,
             "debug:",
             label=lambda: ":",
-            complete=lambda text: commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live),
-            preview=lambda text: commands.usage_hints(text, is_live=self._view.is_live),
+            complete=self._complete_command,
+            preview=self._explain_command,
             run_command=lambda line: self.run_command(line, read=True),
         )
         self.prompts = {"debug:": self._line.handle_key, "find:": self._search.answer}
@@ -430,6 +430,12 @@ class DebuggerController(Controller):
         self._focus_pane(WHY)
 
     # ---- commands and branches ----------------------------------------------------------------------------------
+
+    def _complete_command(self, text: str) -> Sequence[str]:
+        return commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live)
+
+    def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
+        return commands.usage_hints(text, is_live=self._view.is_live)
 
     def run_command(self, line: str, *, read: bool = False) -> None:
         """Run the debugger command `line` at the selected step, in the background. With `read`, focus its output.

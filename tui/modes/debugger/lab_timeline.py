@@ -63,7 +63,28 @@ class _TraceReader(ReadOnlyDebugger[RecordedRun]):
         return "this command needs a simulated run: faultline debug SEED"
 
 
-class LabTimeline(DebugRun):
+class LiveTimeline(DebugRun):
+    """Base class of the timelines that follow a running lab. Run `play` as a background task."""
+
+    _is_shown: Callable[[], bool]
+
+    async def play(self) -> None:
+        """Call `refresh` periodically until canceled."""
+        while True:
+            began_s = time.monotonic()
+            await self.refresh()
+            waits_for_first = self._is_shown() and not self.view.branch.rows
+            busy_s = time.monotonic() - began_s
+            await asyncio.sleep(
+                FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0)
+            )
+
+    async def refresh(self) -> None:
+        """Extend the trace, and redraw the timeline if necessary."""
+        raise NotImplementedError
+
+
+class LabTimeline(LiveTimeline):
     """Builds the running lab's trace from the nodes' reports, redraws its diagram, and answers queries about it.
 
     Pass it data with `add_reports` and `add_events`, and run `play` as a background task.
@@ -130,17 +151,6 @@ class LabTimeline(DebugRun):
         """Queue lab events, such as faults, for the trace. Ignore them while `has_messages` is false."""
         for event in events if self.has_messages else ():
             self._reader.run.add_event(event)
-
-    async def play(self) -> None:
-        """Call `refresh` periodically until canceled."""
-        while True:
-            began_s = time.monotonic()
-            await self.refresh()
-            waits_for_first = self._is_shown() and not self.view.branch.rows
-            busy_s = time.monotonic() - began_s
-            await asyncio.sleep(
-                FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0)
-            )
 
     async def refresh(self) -> None:
         """Merge the queued reports into the trace, and redraw if the timeline is shown or lags far behind.

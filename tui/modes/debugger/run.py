@@ -20,7 +20,6 @@ from msgspec.structs import replace
 from cluster.causes import debug_commands
 from cluster.causes.debugger import Answer, DebuggableRun, ReadOnlyDebugger
 from cluster.causes.diagram import HELD, Diagram, DiagramRow
-from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import violation_text
 from cluster.core.errors import EnvironmentFailed
@@ -98,7 +97,7 @@ class DebugRun:
 
         Raise `UsageError` for an invalid command, and `EnvironmentFailed` for a file that cannot be written.
         """
-        command = debug_commands.parse_command(line, PROTOCOLS)
+        command = debug_commands.parse_command(line, self._debugger.run.trace.protocols)
         self._update_view(busy=line, is_cancelable=isinstance(command, debug_commands.Blame))
         try:
             async with self._debugger_lock:

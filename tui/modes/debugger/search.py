@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from cluster.causes.diagram import FAULT, is_first_start
+from cluster.causes.explainer import ProtocolSet
 from cluster.core.errors import UsageError
 from tui.modes.debugger import commands
 from tui.modes.debugger.panes import matches, selection
@@ -18,6 +19,7 @@ from tui.shell.store import Store
 from tui.state import Prompt, hints
 
 SEARCH_HINT = "Examples: leader, RequestVote from n4, n3 suspected, crash (tab to complete)"
+BODY_SEARCH_HINT = "Type a value, text or message type. Examples: 17, 17 lost, gossip from n1 to n2, leader, crash"
 
 
 class Navigator(Protocol):
@@ -36,16 +38,23 @@ class SearchController:
         self._queued: tuple[bool, ...] = ()  # the `inclusive` flag of each queued jump
         self._canceled: tuple[bool, ...] = ()  # jumps canceled by the current key; `jump_to_match` queues them again
 
+    @property
+    def _protocols(self) -> ProtocolSet:
+        return self._store.get(DebugView).branch.trace.protocols
+
     def open(self) -> None:
         last = self._store.ui.filter
-        preview = hints(SEARCH_HINT, *((f"Press enter to search for '{last}' again.",) if last else ()))
+        hint = BODY_SEARCH_HINT if self._protocols.is_observed else SEARCH_HINT
+        preview = hints(hint, *((f"Press enter to search for '{last}' again.",) if last else ()))
         self._store.dispatch(r.PromptOpened(Prompt("find:", "/", "", preview)))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the search prompt."""
         if key != "enter":
             self._store.dispatch(
-                r.PromptKeyTyped(key, character, commands.complete_pattern(prompt.value) if key == "tab" else ())
+                r.PromptKeyTyped(
+                    key, character, commands.complete_pattern(prompt.value, self._protocols) if key == "tab" else ()
+                )
             )
             return
         self._store.dispatch(r.PromptClosed())
@@ -102,6 +111,9 @@ class SearchController:
                 for target in targets
                 if (target[0] >= selected_step + (not inclusive) if by > 0 else target[0] < selected_step)
             ]
+        searches_everything = inclusive and self._protocols.is_observed  # a value is followed from its first message
+        if searches_everything:
+            beyond = targets
         if beyond:
             target = beyond[0 if by > 0 else -1]
             self._navigator.show_notice("")
@@ -110,6 +122,9 @@ class SearchController:
             )
             return True
         subject = f"match for '{text}'" if text else "election or fault"
+        if searches_everything:
+            self._navigator.show_notice(f"no {subject}")
+            return False
         yet = ""
         if by > 0 and not view.branch.over:
             yet = " yet" if view.is_live else " yet: the simulation is still running"

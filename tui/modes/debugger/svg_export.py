@@ -13,8 +13,8 @@ from rich.style import Style
 
 from cluster.causes.diagram import build_rows, rows_between
 from cluster.causes.export import Export
+from cluster.causes.participants import sort_participants
 from cluster.causes.trace import RunTrace
-from cluster.core.types import sorted_by_number
 from cluster.text.escaping import escape_xml
 from tui.modes.debugger.panes.diagram import render_all_rows
 from tui.modes.debugger.view import Branch
@@ -32,7 +32,7 @@ _MARGIN = 12.0
 def export_svg(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as SVG. Rows beyond `ROWS_MAX` are omitted and counted in the last line."""
     diagram_rows = rows_between(build_rows(trace), first, last)
-    nodes = tuple(sorted_by_number({turn.node for turn in trace.turns}))
+    nodes = tuple(sort_participants(trace.nodes))
     lines = render_all_rows(
         Branch(name="a", trace=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last), WIDTH
     )

@@ -25,7 +25,7 @@ from cluster.session.playback import Playback
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.turns import GapCause
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_recorded_timeline
+from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, LiveTimeline, load_recorded_timeline
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.state import DebuggerState
@@ -178,14 +178,17 @@ class TimelineTab:
 
     # ---- a replay ---------------------------------------------------------------------------------------------------
 
+    def _load_recording(self, path: str) -> DebugRun:
+        return load_recorded_timeline(path)
+
     def _open_replay(self, playback: Playback) -> None:
         async def load() -> bool:
-            run = await asyncio.to_thread(load_recorded_timeline, playback.recording.path)
+            run = await asyncio.to_thread(self._load_recording, playback.recording.path)
             self._store.dispatch(r.StateChanged(DebuggerState(source="replay")))
             self._debugger.attach(run)
             return True
 
-        if not playback.recording.has_turns:
+        if not (playback.recording.has_turns or self._store.view.is_own):
             self._dashboard.show_toast(
                 "no timeline: this recording has no messages. While recording, run ':messages on' first", bad=True
             )
@@ -231,6 +234,14 @@ class TimelineTab:
         trace = self._trace = LabTimeline(
             lambda: store.view, lambda: store.ui.screen == "time", self._lab.validate_and_send
         )
+        store.listen_to_events(trace.add_events)
+        session.subscribe_to_trace(trace.add_reports)
+        self._follow(trace)
+        return trace
+
+    def _follow(self, trace: LiveTimeline) -> None:
+        """Attach a running lab's timeline to the debugger, and keep it and the selection up to date."""
+        store = self._store
         store.dispatch(r.StateChanged(DebuggerState(source="lab")))
         self._debugger.attach(trace)
         update_screen = trace.changed
@@ -242,10 +253,7 @@ class TimelineTab:
                 store.dispatch(r.StateChanged(state))
 
         trace.changed = changed
-        store.listen_to_events(trace.add_events)
-        session.subscribe_to_trace(trace.add_reports)
         self._dashboard.run_in_background(trace.play(), "timeline")
-        return trace
 
     def _selection_after(self, new: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view `new`.

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from cluster.core.types import sorted_by_number
 from cluster.telemetry.events import Event
 from cluster.telemetry.traffic import FAILED, FINISHING, RUNNING, PhaseChanged
+from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.controller import LabController
 from tui.modes.lab.state import LabState
 from tui.modes.own.panes import checker, inspector, links, stderr
@@ -38,7 +39,10 @@ class OwnController(LabController):
 
     def start(self) -> None:
         super().start()
-        if self._store.ui.has_lab and self.playback is None and self._store.view.traffic.phase == FAILED:
+        if not self._store.ui.has_lab or self.playback is not None:
+            return
+        self._context.controller(DebuggerMode).collect_trace()
+        if self._store.view.traffic.phase == FAILED:
             self._dashboard.request_quit()
 
     def _quit_on_failure(self, batch: tuple[Event, ...]) -> None:

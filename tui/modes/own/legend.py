@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from tui.modes.debugger.legend import LEGENDS
+from tui.modes.debugger.panes.lifelines import LINES
 from tui.modes.lab.legend import FAULT_MEANINGS, REPLAY_SYMBOLS
 from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.state import UiState
@@ -13,7 +15,7 @@ _NODE_SYMBOLS = [
     node_symbol("follower", "running"),
     *(node_symbol(state) for state in ("paused", "dead", "starting")),
 ]
-_LEGENDS: dict[str, Legend] = {
+_LAB_LEGENDS: dict[str, Legend] = {
     "live": {
         "Nodes": [
             *_NODE_SYMBOLS,
@@ -45,8 +47,17 @@ _LEGENDS: dict[str, Legend] = {
         ],
     },
 }
+TIMELINE_LEGEND: Legend = {
+    "Messages": [
+        *(symbol for symbol in LEGENDS["time"]["Messages"] if symbol.glyph != "┄‖"),
+        Symbol("┄‖", "warn", "held message, or one in flight during a freeze"),
+        Symbol("+3", "warn", "more messages wait on the same link: press ← → to select"),
+    ],
+    "Nodes": [*_NODE_SYMBOLS, Symbol(LINES["leader"], "leader", "lifeline of a leader")],
+    "Time bar": LEGENDS["time"]["Time bar"],
+}
 
 
 def legend(ui: UiState) -> Legend:
     """Return the legend of the Live or Faults screen."""
-    return {**_LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else _LEGENDS[ui.screen]
+    return {**_LAB_LEGENDS[ui.screen], "Replay bar": REPLAY_SYMBOLS} if ui.mode == "REPLAY" else _LAB_LEGENDS[ui.screen]

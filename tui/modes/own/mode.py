@@ -9,14 +9,19 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from cluster.commands.verbs.own import VERBS
+from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.lab.mode import LabMode
 from tui.modes.own import keys
+from tui.modes.own.timeline import keys as timeline_keys
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, ModeHelp
 from tui.state import UiState
 
 if TYPE_CHECKING:
+    from cluster.causes.debugger import WriteFile
+    from tui.modes.debugger.controller import DebuggedRun
     from tui.modes.own.controller import OwnController
+    from tui.modes.own.timeline.controller import OwnTimelineController
 
 
 class OwnMode(LabMode):
@@ -50,3 +55,36 @@ class OwnMode(LabMode):
         from tui.modes.own.legend import legend
 
         return ModeHelp(legend(ui), lists_commands=not ui.observer, commands=VERBS)
+
+
+class OwnTimelineMode(DebuggerMode):
+    """The message timeline of user-supplied nodes: that of `run`, or else of the session. `write` saves exports."""
+
+    panes = {
+        **DebuggerMode.panes,
+        "message": "tui.modes.own.timeline.panes.message",
+        "time_sentence": "tui.modes.own.timeline.panes.narrator",
+        "time_state": "tui.modes.own.timeline.panes.summary",
+    }
+    actions = timeline_keys.ACTIONS
+    topics = timeline_keys.TOPICS
+
+    def __init__(self, run: DebuggedRun | None = None, write: WriteFile | None = None) -> None:
+        super().__init__(run)
+        self._write = write
+
+    def create_controller(self, context: Context) -> OwnTimelineController:
+        from tui.modes.own.timeline.controller import OwnTimelineController
+
+        return OwnTimelineController(context, self._run, self._write)
+
+    def scopes(self, ui: UiState) -> frozenset[str]:
+        return timeline_keys.scopes(ui)
+
+    def footer(self, ui: UiState) -> Footer:
+        return timeline_keys.footer(ui)
+
+    def help(self, ui: UiState) -> ModeHelp:
+        from tui.modes.own.legend import TIMELINE_LEGEND
+
+        return ModeHelp(TIMELINE_LEGEND, lists_commands=ui.has_lab and not ui.observer, commands=VERBS)

@@ -1,4 +1,4 @@
-"""The UI state that the screens for user-supplied nodes add to `LabState`."""
+"""The UI state that the screens for user-supplied nodes add to `LabState` and `DebuggerState`."""
 
 from __future__ import annotations
 
@@ -18,3 +18,9 @@ class OwnState(ModeState, frozen=True):
     stderr_until_us: Micros = 0
     stderr_scroll: int = 0
     checker_scroll: int = 0
+
+
+class InterceptionState(ModeState, frozen=True):
+    """`is_waiting_selected`: whether the timeline's selected message is held or in flight, so that keys apply to it."""
+
+    is_waiting_selected: bool = False

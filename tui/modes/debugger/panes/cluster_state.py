@@ -37,7 +37,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         parts = parts or [
             ("no leader" if len(traced) == len(states) else "leader unknown: the trace has a gap here", "warn")
         ]
-        parts += _violation_spans(branch, step)
+        parts += violation_spans(branch, step)
         if traced:
             parts.append((committed, "text"))
         if _fits(parts, width):
@@ -49,7 +49,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
 
 
-def _violation_spans(branch: Branch, step: int) -> list[Span]:
+def violation_spans(branch: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
     violations = list_violations(branch.trace)
     if so_far := [check for at, check in violations if at <= step]:

@@ -18,6 +18,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import lru_cache
 
+from msgspec.structs import replace
+
 from cluster.causes.diagram import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId
@@ -161,9 +163,11 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, 
     if row.kind == FAULT:
         _draw_fault(line, row, width)
     elif row.kind == FOLD:
-        _draw_fold(line, row, layout, width)
+        _draw_fold(line, trace, row, layout, width)
     elif row.kind == NOTE:
         _draw_note(line, row.turns[0], layout, width)
+    elif row.kind == HELD and len(row.messages) > 1:
+        _draw_held_queue(line, trace, row, layout, message, width)
     else:
         _draw_messages(line, trace, row, layout, message, width)
     return line.row(_MARK_CELL + 1)
@@ -179,9 +183,9 @@ def _draw_fault(line: Line, row: DiagramRow, width: int) -> None:
     line.put(_GUTTER + 2, f" {labels.faults_and_changes(row.events)} "[: width - _GUTTER - 3], style)
 
 
-def _draw_fold(line: Line, row: DiagramRow, layout: Columns, width: int) -> None:
+def _draw_fold(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, width: int) -> None:
     first = min(layout.at.values()) + 2
-    text = labels.first_fitting(labels.fold_labels(row), width - first - 5)
+    text = labels.first_fitting(labels.fold_labels(row, is_observed=trace.protocols.is_observed), width - first - 5)
     line.put(first, f" · {text} · ", "dim")
 
 
@@ -218,6 +222,12 @@ def step_glyph(turn: Turn) -> tuple[str, str]:
     if role is not None or (leader is not None and leader.after is not None):
         return "●", "follower"
     return ("•", "warn") if labels.gossip_event_labels(turn) else ("", "")
+
+
+def _draw_held_queue(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, message: int, width: int) -> None:
+    """Draw the selected or first of the messages that wait on one link, and count the others."""
+    _draw_messages(line, trace, replace(row, messages=(message or row.messages[0],)), layout, message, width)
+    line.put(max(layout.at.values()) + 1, f" +{len(row.messages) - 1}", "warn")
 
 
 def _draw_messages(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, message: int, width: int) -> None:

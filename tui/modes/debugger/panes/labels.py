@@ -14,6 +14,7 @@ from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram import DiagramRow, count_messages
 from cluster.causes.gossip.state import reports_of
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.own.rendering import describe_leadership
 from cluster.causes.raft.observations import effects_of, entries_carried
 from cluster.causes.rendering import violation_text
 from cluster.causes.trace import RunTrace
@@ -26,6 +27,7 @@ from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, Req
 from cluster.core.raft.ready import RoleChanged
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.turns import (
     APPEND,
     APPEND_RESPONSE,
@@ -67,6 +69,8 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     kind = sent.kind
     short = _SHORT.get(sent.kind, sent.kind)
     match sent.message:
+        case ObservedMessage() as message:
+            return _observed_labels(kind, message)
         case RequestVoteResponse(granted=granted, pre=True):
             texts: tuple[str, ...] = (
                 ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
@@ -86,16 +90,28 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     return *with_term, kind, short
 
 
+def _observed_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
+    """Return the type with as many of the body's fields as fit, then ever shorter beginnings of the type."""
+    fields = message.field_labels()
+    with_fields = [" ".join([kind, *fields[:kept]]) for kept in range(len(fields), 0, -1)]
+    values = [field.partition("=")[2] for field in fields]
+    with_values = [" ".join([kind, *values])] if values else []
+    shortened = [f"{kind[:kept]}…" for kept in range(len(kind) - 2, 1, -1)]
+    return *with_fields[:1], *with_values, *with_fields[1:], kind, *shortened
+
+
 @lru_cache(maxsize=256)
-def fold_labels(row: DiagramRow) -> tuple[str, ...]:
+def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...]:
     """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`."""
     kinds, lost = count_messages(row)
-    amounts = _amounts(kinds)
+    amounts = [f"{number:,} {kind}" for kind, number in kinds.most_common()] if is_observed else _amounts(kinds)
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
     lost_text = f", {lost:,} lost" if lost else ""
+    most_frequent = range(len(amounts) - 1, 0, -1) if is_observed else ()
     return (
         f"{', '.join(amounts)}{lost_text}{span}",
+        *(f"{kinds.total():,} messages{lost_text}{span}: {', '.join(amounts[:kept])}, …" for kept in most_frequent),
         f"{kinds.total():,} messages{lost_text}{span}",
         f"{kinds.total():,} messages",
     )
@@ -139,6 +155,8 @@ def faults_and_changes(external_events: Sequence[ExternalEvent]) -> str:
 
 def outcome_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for the effects of a message on its receiver, longest first."""
+    if turn.is_observed:
+        return ()
     role = effects_of(turn).role
     if role is not None and role.after == "leader":
         return describe_effects(PROTOCOLS, turn), f"leads term {role.term}"
@@ -159,6 +177,8 @@ def gossip_event_labels(turn: Turn) -> tuple[str, ...]:
 
 def state_change_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for a state change that no message triggered, with and without its reason."""
+    if turn.is_observed:
+        return (describe_leadership(turn),)
     change = describe_effects(PROTOCOLS, turn)
     if not change:
         return gossip_event_labels(turn) or ("resumes",)

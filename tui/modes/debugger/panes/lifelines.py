@@ -11,8 +11,9 @@ from itertools import pairwise
 
 import msgspec
 
+from cluster.causes.participants import is_node, participant_number
 from cluster.causes.trace import RunTrace
-from cluster.core.types import NodeId, node_number
+from cluster.core.types import NodeId
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import shape
 from tui.widgets.log_cells import term_style
@@ -107,7 +108,7 @@ def _columns(
     left_out: int,
     partition: PartitionSides | None,
 ) -> Columns:
-    first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, node_number(node)))[:columns_max])
+    first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, participant_number(node)))[:columns_max])
     kept = [node for node in nodes if node in first]
     gap = room // max(1, len(kept) - 1)
     return Columns(
@@ -117,6 +118,8 @@ def _columns(
 
 def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     """Return a node's state and term after `step`."""
+    if trace.protocols.is_observed and not is_node(node):
+        return NodeAtStep("observer", 0)  # the clients, or a service
     term = int(trace.value(node, "term", step) or 0)
     process = trace.process_state(node, step)
     if process != "up":
@@ -144,6 +147,9 @@ def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: b
             (shape(state.state, ascii), state.state) if traced or state.state in ("dead", "paused") else ("?", "dim")
         )
         term = state.term if traced else "?"
+        if trace.protocols.is_observed:
+            labels.append(_observed_heading(node, x, state, (glyph, style), layout.gap, width))
+            continue
         if in_full:
             text = f"{node} {glyph} term {term}"
         elif layout.gap < longest + 6:
@@ -152,3 +158,12 @@ def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: b
             text = f"{node} {glyph} t{term}"
         labels.append((max(0, x - len(node) - 1), (text, style)))
     return labels
+
+
+def _observed_heading(name: str, x: int, state: NodeAtStep, glyph: Span, gap: int, width: int) -> tuple[int, Span]:
+    """Return the heading of a user-supplied node, the clients or a service. Only a leader's term is known."""
+    if not is_node(name):
+        text = name[: max(1, gap - 1)]
+        return min(x - len(text) // 2, width - len(text)), (text, "dim")
+    term = f" t{state.term}" if state.term and state.state in ("leader", "stale") and gap > len(name) + 6 else ""
+    return max(0, x - len(name) - 1), (f"{name} {glyph[0]}{term}", glyph[1])

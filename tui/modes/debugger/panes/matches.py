@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import lru_cache
 
 from cluster.causes import debug_commands
-from cluster.causes.lab.protocols import PROTOCOLS
 from cluster.causes.patterns import Hit, find_hits
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -15,7 +14,7 @@ from tui.modes.debugger.view import Branch
 @lru_cache(maxsize=8)
 def find_matches(branch: Branch, text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    return tuple(find_hits(branch.trace, debug_commands.parse_pattern_line(text, PROTOCOLS), 0))
+    return tuple(find_hits(branch.trace, debug_commands.parse_pattern_line(text, branch.trace.protocols), 0))
 
 
 def times(branch: Branch, text: str) -> frozenset[Micros]:

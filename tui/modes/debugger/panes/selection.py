@@ -118,7 +118,7 @@ def _importance_of_turn(candidate: Turn) -> int:
     return (
         3 * (candidate.change("role") is not None)
         + 2 * (candidate.truncated is not None)
-        + bool(describe_effects(PROTOCOLS, candidate))
+        + (not candidate.is_observed and bool(describe_effects(PROTOCOLS, candidate)))
     )
 
 

@@ -14,6 +14,7 @@ from functools import lru_cache
 from typing import Final
 
 from cluster.commands import parse
+from cluster.commands.dialect import OWN_LAB
 from cluster.commands.verbs.network import Isolate, Partition
 from cluster.core.errors import UsageError
 from cluster.core.raft.ready import MembershipChanged
@@ -92,7 +93,7 @@ def partitions(branch: Branch) -> tuple[PartitionSides, ...]:
 def _sides(text: str, members: tuple[NodeId, ...]) -> tuple[tuple[NodeId, ...], ...]:
     """Parse a recorded fault command and return its partition sides, or () if it is not a partition."""
     try:
-        fault = parse(text)
+        fault = parse(text, OWN_LAB)  # accepts n0, and every partition of a built-in lab
     except UsageError:
         return ()
     if isinstance(fault, Isolate):

@@ -40,13 +40,16 @@ def _leader_bar(branch: Branch, cells: int, search: str) -> tuple[Span, ...]:
         external.step: external.event.at_us for external in trace.events if isinstance(external.event, ProcessChanged)
     }
     leads = [(steps[step], _highest_term_led(branch, step)) for step in sorted(steps)]
-    line: list[Span] = [("▒", "warn")] * cells
+    # Many user-supplied protocols have no leader, or no terms.
+    has_terms = not trace.protocols.is_observed or any(term for _, term in leads)
+    leaderless = ("▒", "warn") if has_terms else ("─", "line")
+    line: list[Span] = [leaderless] * cells
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (branch.length_us, 0)])]
     for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
         first = _cell(began_us, branch.length_us, cells)
         last = _cell(until_us, branch.length_us, cells)
         for cell in range(first, last + 1):
-            line[cell] = ("━", term_style(term)) if term else ("▒", "warn")
+            line[cell] = ("━", term_style(term)) if term else leaderless
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
             line[min(cells - 1, _cell(at_us, branch.length_us, cells) + 1)] = (str(term % 10), term_style(term))

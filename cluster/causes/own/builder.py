@@ -1,0 +1,203 @@
+"""Converts the events of a lab of user-supplied nodes, in time order, into the records of a trace.
+
+Invariant: a message is delivered or lost only after a turn has sent it, even if its sending was not logged.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.explainer import MessageKind
+from cluster.causes.own.explainer import ObservedProtocols
+from cluster.causes.participants import OTHER_PARTICIPANTS
+from cluster.causes.trace import RunTrace
+from cluster.core.raft.ready import Tick
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry import turns
+from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged, RoleTaken
+from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage, RoleInferred
+from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, TYPES_MAX, MessageRecord
+from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
+from cluster.text.plaintext import mask_controls
+
+LabEvent = FaultBegan | FaultEnded | LightChanged | ProcessChanged | RoleTaken
+
+SEND: Final = "(send)"  # the input kinds of turns that are not deliveries
+ROLE: Final = "(role)"
+NO_TYPE: Final = "(no type)"
+OTHER_TYPES: Final = "(other)"
+# A type is routine once each node sends it this often, on average, within the window.
+ROUTINE_MESSAGES_PER_NODE: Final = 3
+ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
+
+_RESERVED_KINDS: Final = (turns.START, turns.RECORD, turns.WAKE, turns.DISK, turns.TIMER, turns.REQUEST, SEND, ROLE)
+_LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manual": "dropped"}
+
+
+class TraceBuilder:
+    """Appends one step per event to `trace`. `times` has the time of each step since `zero_us`."""
+
+    def __init__(self, nodes: Sequence[NodeId], zero_us: Micros) -> None:
+        self.protocols = ObservedProtocols()
+        self.trace = RunTrace(self.protocols)
+        self.times: list[Micros] = [0]
+        self.participants = set(nodes)
+        self._nodes = frozenset(nodes)
+        self._zero_us = zero_us
+        self._recent: dict[tuple[str, bool], deque[Micros]] = {}  # send times, by type and whether lost
+        self._faults: dict[int, FaultBegan] = {}
+        self._processes: dict[NodeId, str] = {}
+
+    def _next_step(self, machine_us: Micros) -> tuple[int, Micros]:
+        self.times.append(max(self.times[-1], machine_us - self._zero_us))
+        return len(self.times) - 1, self.times[-1]
+
+    def _add_turn(
+        self,
+        machine_us: Micros,
+        node: str,
+        kind: str,
+        input: ObservedInput | Tick,
+        trigger: int = 0,
+        changed: tuple[FieldChange, ...] = (),
+    ) -> None:
+        step, at_us = self._next_step(machine_us)
+        self.trace.add(Turn(step, at_us, node, kind, trigger or -step, input, changed, (), (), ()))
+
+    # ---- messages -----------------------------------------------------------------------------------------------
+
+    def add_output(self, records: Sequence[MessageRecord]) -> None:
+        """Add one turn that sends `records`, which have the same sender, type and cause."""
+        messages = [ObservedMessage(record, self._is_routine(record)) for record in records]
+        self._add_send_turn(records[0].sent_us, messages, is_edit=False)
+
+    def _add_send_turn(self, machine_us: Micros, messages: Sequence[ObservedMessage], *, is_edit: bool) -> None:
+        step, at_us = self._next_step(machine_us)
+        sender = self._participant(messages[0].record.sender)
+        kind = self._kind_of(messages[0].record)
+        sent = [
+            SentMessage(
+                message.record.id,
+                step,
+                max(0, message.record.sent_us - self._zero_us),
+                sender,
+                self._participant(message.record.dest),
+                kind,
+                message,
+            )
+            for message in messages
+        ]
+        self.trace.add(Turn(step, at_us, sender, SEND, -step, Emitted(messages[0], is_edit), (), tuple(sent), (), ()))
+
+    def add_state(self, record: MessageRecord) -> None:
+        """Add a message's edit, delivery or loss, unless the trace already has it."""
+        traced = self.trace.message(record.id)
+        if traced is None:
+            self.add_output([record])
+        elif traced.received is not None or traced.lost is not None:
+            return
+        elif isinstance(traced.sent.message, ObservedMessage) and traced.sent.message.record.body != record.body:
+            self._add_send_turn(record.changed_us, [ObservedMessage(record)], is_edit=True)
+        if record.state == DELIVERED:
+            self._add_delivery(record)
+        elif record.state == DROPPED:
+            self._add_loss(record)
+
+    def _add_delivery(self, record: MessageRecord) -> None:
+        traced = self.trace.message(record.id)
+        assert traced is not None, "the message was sent first"
+        sent = traced.sent
+        self._add_turn(
+            record.changed_us, sent.receiver, sent.kind, Delivered(sent.sender, ObservedMessage(record)), record.id
+        )
+
+    def _add_loss(self, record: MessageRecord) -> None:
+        why = _LOSS_CAUSES.get(record.reason, "overflow")
+        fault = record.fault if why in ("cut", "loss") else 0
+        if why == "down":
+            fault = self._find_fault("crash", record.dest)
+        where = "sender" if record.changed_us == record.sent_us else "receiver"
+        self.trace.add(LostMessage(record.id, *self._next_step(record.changed_us), where, why, fault))
+
+    def _participant(self, name: str) -> str:
+        participant = name if name in self._nodes or name in OTHER_PARTICIPANTS else CLIENTS
+        self.participants.add(participant)
+        return participant
+
+    def _kind_of(self, record: MessageRecord) -> str:
+        """Return the name under which the message's type is traced, and register it if it is new."""
+        name = mask_controls(record.type) or NO_TYPE
+        if name in _RESERVED_KINDS:
+            name = f'"{name}"'
+        kinds = self.protocols.message_kinds
+        if name not in kinds and len(kinds) >= TYPES_MAX:
+            name = OTHER_TYPES
+        if name not in kinds:
+            self.protocols.add_kind(MessageKind(name), self.protocols.explainer)
+        return name
+
+    def _is_routine(self, record: MessageRecord) -> bool:
+        """Count a new message, and return whether it is frequent between nodes, or involves a client or service."""
+        if record.is_manual:
+            return False
+        if not (record.sender in self._nodes and record.dest in self._nodes):
+            return True
+        key = (self._kind_of(record), record.state == DROPPED)
+        if key not in self._recent:
+            self._recent[key] = deque(maxlen=ROUTINE_MESSAGES_PER_NODE * len(self._nodes))
+        times = self._recent[key]
+        is_frequent = len(times) == times.maxlen and record.sent_us - times[0] <= ROUTINE_WINDOW_US
+        times.append(record.sent_us)
+        return is_frequent
+
+    # ---- faults, processes and roles ----------------------------------------------------------------------------
+
+    def add_event(self, event: LabEvent) -> None:
+        match event:
+            case ProcessChanged() | RoleTaken() if event.node not in self._nodes:
+                return
+            case ProcessChanged():
+                self._add_process_change(event)
+            case RoleTaken():
+                changed = self._role_changes(event.node, event.role, event.term)
+                self._add_turn(event.at_us, event.node, ROLE, RoleInferred(event.why), changed=changed)
+            case FaultBegan():
+                is_new = event.id not in self._faults
+                self._faults[event.id] = event
+                if is_new:
+                    self._add_external(event)
+            case FaultEnded():
+                self._faults.pop(event.id, None)
+                self._add_external(event)
+            case LightChanged():
+                self._add_external(event)
+
+    def _add_external(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged, previous: str = "") -> None:
+        step, at_us = self._next_step(event.at_us)
+        self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous))
+
+    def _add_process_change(self, event: ProcessChanged) -> None:
+        """Add a start, crash, pause or resumption. A freeze or a step also pauses processes, which is not drawn."""
+        previous = self._processes.get(event.node, "")
+        if event.state in ("starting", previous):
+            return
+        if event.state == "paused" and not self._find_fault("pause", event.node):
+            return
+        self._processes[event.node] = event.state
+        if previous == "down":
+            changed = self._role_changes(event.node, "follower", 0)
+            self._add_turn(event.at_us, event.node, turns.START, Tick(), changed=changed)
+        self._add_external(event, previous)
+
+    def _role_changes(self, node: NodeId, role: str, term: int) -> tuple[FieldChange, ...]:
+        step = len(self.times)
+        values: dict[str, turns.Value] = {"role": role, "term": term}
+        return tuple(FieldChange(field, self.trace.value(node, field, step), value) for field, value in values.items())
+
+    def _find_fault(self, kind: str, node: str) -> int:
+        """Return the id of an active fault of this kind on a node, or 0."""
+        return next((each.id for each in self._faults.values() if each.kind == kind and node in each.targets), 0)

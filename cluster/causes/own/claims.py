@@ -1,0 +1,61 @@
+"""The claims about user-supplied nodes. They state what the router observed, and say so where a cause is inferred."""
+
+from __future__ import annotations
+
+from cluster.causes.claims import Claim, Effects, Input, MessageSummary
+from cluster.core.types import NodeId
+
+
+class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
+    """A message with the start of its body. `is_manual`: an operator held, edited, duplicated or sent it."""
+
+    body: str = ""
+    is_manual: bool = False
+
+
+class Origin(Input, frozen=True):
+    """The reason why a message was sent, if that is not a traced input.
+
+    Attributes:
+        kind: "edit", or a `MessageRecord.cause_kind`.
+        cause: The id of the message that it names as its cause, or 0.
+    """
+
+    message: int
+    sender: str
+    kind: str
+    cause: int
+
+
+class RoleEvidence(Input, frozen=True):
+    """The observation from which the router inferred a node's role."""
+
+    evidence: str
+
+
+class Leadership(Effects, frozen=True):
+    """A node began or ceased to act as leader. `term` is 0 if its messages have no terms."""
+
+    is_leader: bool
+    term: int
+
+
+class FaultDropped(Claim, frozen=True):
+    """A fault dropped `count` traced messages. The first of them, `message`, was lost at this step."""
+
+    fault: int
+    command: str
+    count: int
+    message: int
+
+    @property
+    def selected_message(self) -> int:
+        return self.message
+
+
+class NodeObserved(Claim, frozen=True):
+    """The state of a node's process, and its leadership if it acts as leader."""
+
+    node: NodeId
+    process: str
+    leadership: Leadership | None

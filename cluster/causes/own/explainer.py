@@ -1,0 +1,172 @@
+"""Explains the messages of user-supplied nodes, using the causes that the router inferred.
+
+A response is caused by its request. Any other message is attributed to its sender's preceding input or, if there was
+none shortly before, to a timer.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Hashable, Sequence
+from operator import attrgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.claims import Claim, Handled, MessageSummary
+from cluster.causes.descriptions import format_seconds
+from cluster.causes.explainer import Causes, EventType, Explainer, Listing, ProtocolSet, ViolationSubject
+from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
+from cluster.causes.own.rendering import leadership_of
+from cluster.causes.participants import is_node
+from cluster.causes.patterns import Pattern
+from cluster.causes.trace import RunTrace
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.observed import Emitted, ObservedMessage, RoleInferred
+from cluster.telemetry.traffic import StderrLine
+from cluster.telemetry.turns import LostMessage, SentMessage, Turn
+from cluster.text.plaintext import mask_controls
+
+SUMMARY_CHARS_MAX: Final = 120
+STDERR_LINES_MAX: Final = 20_000  # per node
+_STDERR_LINES_SHOWN: Final = 20
+_CAUSED_BY_INPUT: Final = ("request", "input")
+_at_us = attrgetter("at_us")
+
+
+class MessagesByCause:
+    """Indexes the ids of messages by the id of the message that caused them."""
+
+    def __init__(self) -> None:
+        self.effects: dict[int, list[int]] = {}
+
+    def add(self, turn: Turn) -> None:
+        if isinstance(turn.input, Emitted) and (cause := turn.input.message.record.cause):
+            self.effects.setdefault(cause, []).extend([sent.number for sent in turn.sent])
+
+
+class StderrIndex:
+    """The nodes' stderr lines, with the trace's times."""
+
+    def __init__(self) -> None:
+        self._lines: dict[NodeId, list[StderrLine]] = {}
+
+    def add(self, line: StderrLine) -> None:
+        lines = self._lines.setdefault(line.node, [])
+        lines.append(line)
+        if len(lines) > STDERR_LINES_MAX:
+            self._lines[line.node] = lines[STDERR_LINES_MAX // 2 :]
+
+    def between(self, node: NodeId, since_us: Micros, until_us: Micros) -> list[StderrLine]:
+        lines = self._lines.get(node, [])
+        return lines[bisect_left(lines, since_us, key=_at_us) : bisect_right(lines, until_us, key=_at_us)]
+
+
+def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
+    leadership = leadership_of(turn)
+    return leadership is not None and leadership.is_leader
+
+
+class ObservedExplainer(Explainer):
+    events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
+    fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
+    parts = ("stderr",)
+    indexes = (MessagesByCause,)
+
+    def __init__(self) -> None:
+        self.stderr = StderrIndex()
+
+    def summarize(self, summary: MessageSummary, payload: object) -> MessageSummary:
+        assert isinstance(payload, ObservedMessage)
+        record = payload.record
+        body = record.body if len(record.body) <= SUMMARY_CHARS_MAX else f"{record.body[: SUMMARY_CHARS_MAX - 1]}…"
+        sender, receiver, body = map(mask_controls, (record.sender, record.dest, body))
+        return RawSummary(summary.id, summary.kind, sender, receiver, body, record.is_manual)
+
+    def grouping_key(self, sent: SentMessage) -> Hashable:
+        assert isinstance(sent.message, ObservedMessage)
+        return sent.message.content
+
+    def refine(self, handled: Handled, turn: Turn) -> Handled:
+        match turn.input:
+            case Emitted(message=ObservedMessage(record=record), is_edit=is_edit):
+                kind = "edit" if is_edit else record.cause_kind
+                return replace(handled, input=Origin(record.id, mask_controls(record.sender), kind, record.cause))
+            case RoleInferred(evidence=evidence):
+                return replace(handled, input=RoleEvidence(mask_controls(evidence)), effects=leadership_of(turn))
+        return handled
+
+    def find_decision(self, trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
+        if not isinstance(sender.input, Emitted) or sender.input.is_edit:
+            return None
+        record = sender.input.message.record
+        return _earlier(trace.handler_of(record.cause), sender) if record.cause_kind in _CAUSED_BY_INPUT else None
+
+    def explain_turn(self, trace: RunTrace, turn: Turn) -> Causes | None:
+        if isinstance(turn.input, Emitted):
+            record = turn.input.message.record
+            if not record.cause:
+                return Causes(())
+            cause = trace.handler_of if record.cause_kind in _CAUSED_BY_INPUT else trace.sender_of
+            return Causes((), _earlier(cause(record.cause), turn))
+        if isinstance(turn.input, RoleInferred) and turn.change("role") and _leads(trace, turn.node, turn.step):
+            # The evidence is the node's last output, so the input behind that output made it leader.
+            output = next((each for each in trace.turns_before(turn) if each.sent), None)
+            return Causes((), output and (self.find_decision(trace, output.sent[0], output) or output))
+        return None
+
+    def find_later_messages(self, trace: RunTrace, turn: Turn) -> Sequence[int]:
+        return trace.index(MessagesByCause).effects.get(turn.trigger, ()) if turn.sender else ()
+
+    def explain_violation(
+        self, trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]
+    ) -> list[Claim] | None:
+        """List the faults that dropped messages before the violation. The trace cannot tell which one mattered."""
+        losses: dict[int, list[LostMessage]] = {}
+        for lost in trace.losses:
+            if lost.fault and lost.step <= violation.step:
+                losses.setdefault(lost.fault, []).append(lost)
+        commands = {each.event.id: each.event.text for each in trace.events if isinstance(each.event, FaultBegan)}
+        return [
+            FaultDropped(lost[0].step, fault, commands.get(fault, "unknown"), len(lost), lost[0].number)
+            for fault, lost in reversed(losses.items())
+        ]
+
+    def status(self, trace: RunTrace, node: NodeId, step: int) -> Sequence[Claim]:
+        if not is_node(node):
+            return ()
+        process = trace.process_state(node, step)
+        is_leader = process != "down" and _leads(trace, node, step)
+        leadership = Leadership(True, trace.int_value(node, "term", step)) if is_leader else None
+        return (NodeObserved(step, node, process, leadership),)
+
+    def show(self, trace: RunTrace, node: NodeId, part: str, step: int) -> Listing:
+        """List the last stderr lines before the next step."""
+        later = trace.turns_after(step)
+        lines = self.stderr.between(node, 0, later[0].at_us if later else 1 << 62)[-_STDERR_LINES_SHOWN:]
+        return Listing([f"  {format_seconds(line.at_us)}  {mask_controls(line.text)}" for line in lines])
+
+
+def _leads(trace: RunTrace, node: NodeId, step: int) -> bool:
+    return trace.value(node, "role", step) == "leader"
+
+
+def _earlier(cause: Turn | None, effect: Turn) -> Turn | None:
+    """Return `cause` if it precedes `effect`. Otherwise a damaged recording could make a chain circular."""
+    return cause if cause is not None and cause.step < effect.step else None
+
+
+class ObservedProtocols(ProtocolSet):
+    """The protocol of one run of user-supplied nodes. Its message kinds are added as they are seen."""
+
+    is_observed = True
+    chain_turns_max = 10  # in a busy node, nearly every message follows some input, so chains rarely end
+
+    def __init__(self) -> None:
+        self.explainer = ObservedExplainer()
+        super().__init__(self.explainer)
+
+    def is_routine(self, sent: SentMessage, lost: LostMessage | None = None) -> bool:
+        assert isinstance(sent.message, ObservedMessage)
+        return sent.message.is_routine and (lost is None or lost.why != "dropped")

@@ -1,0 +1,174 @@
+"""`ObservedRun`: gives the debugger a live or recorded lab of user-supplied nodes.
+
+Invariants:
+- Steps are in time order, although the router reports messages later than the supervisor reports faults.
+- Memory is bounded: while the lab runs, the older half of a full trace is discarded. Steps keep their numbers.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator
+from operator import itemgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.causes.own.builder import LabEvent, TraceBuilder
+from cluster.causes.participants import sort_participants
+from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.violations import RecordedViolation, list_violations
+from cluster.core.types import MS, Micros
+from cluster.telemetry import traffic
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, LightChanged, ProcessChanged, RoleTaken
+from cluster.telemetry.traffic import MessageRecord
+
+STEPS_MAX: Final = 100_000  # two per message
+# Messages with the same sender, type and cause form one broadcast if they are sent within this time.
+BROADCAST_SPAN_US: Final[Micros] = 5 * MS
+# The router reports its message log more often than this.
+_LOG_INTERVAL_US: Final[Micros] = 100 * MS
+_LAST: Final = 1 << 62
+
+# (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages of one router iteration.
+_Order = tuple[Micros, int, int]
+_Entry = list[MessageRecord] | MessageRecord | LabEvent
+
+
+class ObservedRun:
+    """A run as a `DebuggableRun`. Queue events with `add_event`; `settle` orders them and appends them to `trace`.
+
+    Attributes:
+        over: Whether the lab has ended. The trace of an ended lab is never trimmed.
+        reported_us: The machine time up to which the router has reported all messages.
+        undelivered: The traced messages that are held or in flight, by ID.
+        skipped: The number of messages that were above the router's rate limit, and so are not traced.
+    """
+
+    name = "a"
+    parent = ""
+    branch_command = ""
+    fork_step = 0
+    mistakes: tuple[str, ...] = ()
+
+    def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
+        self.opened = opened
+        self.over = over
+        self.violation: RecordedViolation | None = None
+        self.reported_us: Micros = 0
+        self.undelivered: dict[int, MessageRecord] = {}
+        self.skipped = 0
+        self._builder = TraceBuilder(opened.nodes, opened.at_us)
+        self._steps_max = steps_max
+        self._trimmed_to_step = 0
+        self._queue: list[tuple[_Order, _Entry]] = []
+        self._queued_ids: set[int] = set()  # the messages whose sending is in `_queue`
+
+    @property
+    def trace(self) -> RunTrace:
+        return self._builder.trace
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The nodes, followed by the clients and services that have exchanged messages with them."""
+        return tuple(sort_participants(self._builder.participants))
+
+    @property
+    def gap_warning(self) -> str:
+        """A one-line warning if messages are missing from the trace, or ""."""
+        return f"{self.skipped:,} messages above the rate limit are not traced" if self.skipped else ""
+
+    def add_event(self, event: Event) -> None:
+        match event:
+            case traffic.MessagesLogged():
+                self.skipped += event.skipped
+                self.reported_us = max(self.reported_us, event.at_us)
+                self._queue_messages(event.records)
+            case traffic.TrafficCounted():
+                self.reported_us = max(self.reported_us, event.at_us - _LOG_INTERVAL_US)
+            case traffic.StderrLogged():
+                for line in event.lines:
+                    self._builder.protocols.explainer.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
+            case traffic.RunChecked() if self.violation is not None:
+                self.violation = replace(self.violation, witness=event.witness)
+            case LightChanged(state="violated"):
+                self.violation = self.violation or RecordedViolation(event.light, event.evidence, event.at_us)
+                self._queue.append(((event.at_us, _LAST, 0), event))
+            case RoleTaken():  # follows the messages from which it was inferred
+                self._queue.append(((event.at_us, _LAST, 0), event))
+            case FaultBegan() | FaultEnded() | ProcessChanged():
+                self._queue.append(((event.at_us, 0, 0), event))
+
+    def _queue_messages(self, records: tuple[MessageRecord, ...]) -> None:
+        broadcasts: dict[tuple[str, str, int, str], list[MessageRecord]] = {}
+        for record in sorted(records, key=lambda record: record.id):
+            self._queue.append(((record.changed_us, record.id, 1), record))
+            if record.id in self._queued_ids or self.trace.message(record.id) is not None:
+                continue
+            self._queued_ids.add(record.id)
+            key = (record.sender, record.type, record.cause, record.cause_kind)
+            if key in broadcasts and record.sent_us - broadcasts[key][0].sent_us <= BROADCAST_SPAN_US:
+                broadcasts[key].append(record)
+            else:
+                broadcasts[key] = [record]
+                self._queue.append(((record.sent_us, record.id, 0), broadcasts[key]))
+
+    def settle(self, until_us: Micros) -> None:
+        """Add the queued events up to machine time `until_us` to the trace, and trim the trace if it is full."""
+        self._queue.sort(key=itemgetter(0))
+        count = bisect_right(self._queue, until_us, key=lambda entry: entry[0][0])
+        for _, entry in self._queue[:count]:
+            self._append(entry)
+        del self._queue[:count]
+        if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
+            self._trim()
+
+    def _append(self, entry: _Entry) -> None:
+        if isinstance(entry, list):
+            self._queued_ids.difference_update([record.id for record in entry])
+            self._builder.add_output(entry)
+        elif isinstance(entry, MessageRecord):
+            self._builder.add_state(entry)
+            if entry.state in (traffic.HELD, traffic.IN_FLIGHT):
+                self.undelivered[entry.id] = entry
+            else:
+                self.undelivered.pop(entry.id, None)
+        else:
+            self._builder.add_event(entry)
+
+    def _trim(self) -> None:
+        self._trimmed_to_step = self.steps_available - self._steps_max // 2
+        self._builder.trace = self.trace.trimmed_to(self._trimmed_to_step, self.opened.nodes)
+        for record in self.undelivered.values():
+            self._builder.add_state(record)  # a held message must stay selectable, however old it is
+
+    # ---- `DebuggableRun` ----------------------------------------------------------------------------------------
+
+    @property
+    def steps_available(self) -> int:
+        return len(self._builder.times) - 1
+
+    @property
+    def violation_step(self) -> int:
+        """The step of the first violation that the trace still has, or 0 if there is none."""
+        return next((step for step, _ in list_violations(self.trace)), 0)
+
+    def at_us(self, step: int) -> Micros:
+        return self._builder.times[step]
+
+    def step_at(self, at_us: Micros) -> int | None:
+        times = self._builder.times
+        return None if times[-1] < at_us else bisect_right(times, at_us) - 1
+
+    def advance_to(self, step: int) -> bool:
+        return step <= self.steps_available
+
+    def finish(self) -> None:
+        """Do nothing: an observed run cannot be advanced."""
+
+    def find_message(self, number: int) -> TracedMessage | None:
+        return self.trace.message(number)
+
+    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+        return find_hits(self.trace, pattern, after)

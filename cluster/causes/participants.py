@@ -1,0 +1,25 @@
+"""Orders the participants of a trace: the nodes by number, then the clients and services of user-supplied nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+from cluster.core.types import is_node_id, node_number
+from cluster.telemetry.traffic import CLIENTS
+
+OTHER_PARTICIPANTS: Final = (CLIENTS, "lin-kv", "seq-kv", "lww-kv", "lin-tso")
+_FIRST_OTHER_NUMBER: Final = 900  # above every node number
+
+
+def is_node(name: str) -> bool:
+    """Return whether `name` has the form of a node's ID. User-supplied nodes count from n0."""
+    return name == "n0" or is_node_id(name)
+
+
+def participant_number(name: str) -> int:
+    return node_number(name) if is_node(name) else _FIRST_OTHER_NUMBER + OTHER_PARTICIPANTS.index(name)
+
+
+def sort_participants(names: Iterable[str]) -> list[str]:
+    return sorted(names, key=participant_number)

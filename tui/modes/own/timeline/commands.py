@@ -1,0 +1,77 @@
+"""Classifies and completes the timeline's command lines, which are queries about the trace or commands for the lab."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from cluster.causes import debug_commands
+from cluster.causes.pattern_parser import pattern_names
+from cluster.core.errors import UsageError
+from tui.modes.debugger.commands import USAGES
+from tui.modes.debugger.view import Branch
+from tui.state import PreviewLine, hints
+
+QUERY_USAGES: Final = {
+    "to": USAGES["to"],
+    "find": "find 17 | 17 lost | gossip from n1 | leader …: list the matches after this step",
+    "why": "why [m906 | lost 17 | leader | violation]: list the causes",
+    "show": "show [n1] [stderr]: show process states, or stderr up to this step",
+    "export": USAGES["export"],
+}
+_MESSAGE_VERBS: Final = ("deliver", "drop", "dup", "delay", "late", "edit")
+_POSITION = re.compile(r"m?[0-9]+\Z")
+_MESSAGE_ID = re.compile(r"m[0-9]+\Z")
+
+
+def is_query(line: str) -> bool:
+    """Return whether a line reads the trace. Every other line is for the lab, including `step` and `drop`."""
+    name = debug_commands.command_name(line)
+    return name in QUERY_USAGES or _POSITION.match(name) is not None
+
+
+def with_message_id(line: str, number: int) -> str:
+    """Insert the ID `number` into a command for a single message that does not name one."""
+    verb, *arguments = line.split()
+    first = arguments[0].lower() if arguments else ""
+    verb = verb.lower()
+    if not number or verb not in _MESSAGE_VERBS or _MESSAGE_ID.match(first):
+        return line
+    # With other arguments, `delay` and `dup` are link faults, and `deliver all` needs no ID.
+    if verb == "edit" or not first or (verb in ("delay", "late") and first[0].isdigit()):
+        return f"{verb} m{number}{line.lstrip()[len(verb) :]}"
+    return line
+
+
+def complete_query(text: str, branch: Branch) -> list[str]:
+    """Return the query verbs that start with `text`, or the completions of a query's last word."""
+    stem, space, last = text.rpartition(" ")
+    if not space:
+        return [verb for verb in QUERY_USAGES if verb.startswith(text.lower())]
+    name = debug_commands.command_name(text)
+    words: tuple[str, ...]
+    if name == "export":
+        words = debug_commands.FORMATS if len(stem.split()) == 1 else ()
+    elif name == "show" or stem.endswith((" from", " to")):
+        words = (*branch.nodes, *(["stderr"] if name == "show" else []))
+    else:
+        words = (*pattern_names(branch.trace.protocols), "lost", "violation")
+    return [f"{stem} {word}" for word in words if word.startswith(last)]
+
+
+def complete_message_type(text: str, branch: Branch) -> list[str]:
+    """Complete the type in `hold TYPE` or `break on TYPE` with the types seen so far."""
+    stem, _, last = text.rpartition(" ")
+    if stem.lower().split() not in (["hold"], ["break", "on"]):
+        return []
+    return [f"{stem} {kind}" for kind in branch.trace.protocols.message_kinds if kind.startswith(last) and kind != last]
+
+
+def explain_query(text: str, branch: Branch) -> tuple[PreviewLine, ...]:
+    """Return the usage of a partly typed query, followed by its syntax error if it has one."""
+    usage = hints(QUERY_USAGES.get(debug_commands.command_name(text), QUERY_USAGES["to"]))
+    try:
+        debug_commands.parse_command(text, branch.trace.protocols)
+    except UsageError as error:
+        return (*usage, PreviewLine(str(error), "warning")) if " " in text.strip() else usage
+    return usage

@@ -1,0 +1,164 @@
+"""Handles the timeline's keys for user-supplied nodes. Navigation is the debugger's; other commands go to the lab."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from cluster.causes.claims import Handled
+from cluster.causes.debugger import WriteFile
+from cluster.causes.diagram import FAULT, HELD
+from cluster.causes.own.claims import Origin
+from cluster.causes.participants import is_node
+from cluster.telemetry.observed import ObservedMessage
+from tui.modes.debugger.controller import DebuggedRun, DebuggerController
+from tui.modes.debugger.panes import reasons, related, selection
+from tui.modes.debugger.timeline_tab import TimelineTab
+from tui.modes.own.state import InterceptionState
+from tui.modes.own.timeline import commands
+from tui.modes.own.timeline.panes import message
+from tui.modes.own.timeline.tab import OwnTimelineTab
+from tui.shell.controller import Context
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.state import PreviewLine, UiState, hints
+from tui.widgets.drawing.spans import text_of
+
+NOT_WAITING = "this message is not held: press h to hold the next ones like it, or b to freeze the lab before one"
+NO_MESSAGE = "no message in this row: select one with ↑ ↓, or expand a collapsed row with enter"
+READ_ONLY = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
+
+
+class OwnTimelineController(DebuggerController):
+    def __init__(self, context: Context, run: DebuggedRun | None, write: WriteFile | None) -> None:
+        super().__init__(context, run)
+        self._write = write
+        self._handlers |= {
+            "hold-type": partial(self._propose_rule, "hold"),
+            "break-on-type": partial(self._propose_rule, "break on"),
+            "step-message": partial(self.run_command, "step"),
+            "deliver-message": partial(self._apply_to_waiting, "deliver"),
+            "drop-held": partial(self._apply_to_waiting, "drop"),
+            "delay-message": self._propose_delay,
+            "duplicate-message": self._duplicate,
+            "edit-message": self._propose_edit,
+        }
+
+    def _timeline_tab(self) -> TimelineTab:
+        if self._timeline is None:
+            self._timeline = OwnTimelineTab(self._context, self, self._write)
+        return self._timeline
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        ui = super().reconcile(before, ui)
+        row = selection.row(self._view, ui) if ui.screen == "time" else None
+        return ui.changed(InterceptionState, is_waiting_selected=row is not None and row.kind == HELD)
+
+    def row_text(self) -> str:
+        panes = (message.rows, reasons.rows)
+        return "\n".join(text_of(rows(self._view, self._store.ui, COPY_WIDTH, COPY_LINES_MAX)) for rows in panes)
+
+    # ---- causes -------------------------------------------------------------------------------------------------
+
+    def _to_cause(self) -> None:
+        """Select the direct cause. A timer or a client has no row, so name it instead."""
+        cause = related.cause(self._view, self._store.ui)
+        if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
+            self.show_notice(cause.text)
+        else:
+            super()._to_cause()
+
+    def _to_effect(self) -> None:
+        """Select the first direct effect. That of a fault is the first message that it dropped."""
+        row = selection.row(self._view, self._store.ui)
+        if row is None or row.kind != FAULT:
+            super()._to_effect()
+            return
+        faults = {getattr(each.event, "id", None) for each in row.events}
+        lost = next((lost for lost in self._view.branch.trace.losses if lost.fault in faults), None)
+        if lost is None:
+            self.show_notice("no effect found: no traced message was dropped because of this event")
+        else:
+            self.go_to(lost.step, lost.number)
+
+    # ---- interception -------------------------------------------------------------------------------------------
+
+    @property
+    def _selected(self) -> ObservedMessage | None:
+        return message.selected_message(self._view, self._store.ui)
+
+    def _require_waiting(self) -> ObservedMessage | None:
+        """Return the selected message if it is held or in flight. Otherwise explain why the key does not apply."""
+        if self._store.ui.of(InterceptionState).is_waiting_selected:
+            return self._selected
+        self.show_notice(NO_MESSAGE if self._selected is None else NOT_WAITING)
+        return None
+
+    def _apply_to_waiting(self, verb: str) -> None:
+        if (selected := self._require_waiting()) is not None:
+            self.run_command(f"{verb} m{selected.record.id}")
+
+    def _propose_delay(self) -> None:
+        if (selected := self._require_waiting()) is not None:
+            self._line.open(f"delay m{selected.record.id} 500ms")
+
+    def _propose_edit(self) -> None:
+        if (selected := self._require_waiting()) is not None:
+            self._line.open(f"edit m{selected.record.id} ")
+
+    def _duplicate(self) -> None:
+        if (selected := self._selected) is None:
+            self.show_notice(NO_MESSAGE)
+        else:
+            self.run_command(f"dup m{selected.record.id}")
+
+    def _propose_rule(self, verb: str) -> None:
+        """Open the command line with a rule for the type and link of the selected message, if there is one."""
+        words = [verb, ""]
+        if (selected := self._selected) is not None:
+            record = selected.record
+            words = [verb, record.type or "*"]
+            words += ["from", record.sender] if is_node(record.sender) else []
+            words += ["to", record.dest] if is_node(record.dest) else []
+        self._line.open(" ".join(words))
+
+    # ---- commands -----------------------------------------------------------------------------------------------
+
+    def open_command_line(self, text: str = "") -> None:
+        self._line.open(text)
+
+    def run_command(self, line: str, *, read: bool = False) -> None:
+        """Answer a query, or send a command to the lab. A command for one message defaults to the selected one."""
+        if commands.is_query(line):
+            super().run_command(line, read=read)
+        elif self._view.is_live:
+            number = selection.message(self._view, self._store.ui)
+            self._lab.validate_and_send(commands.with_message_id(line, number))
+        else:
+            self.show_notice(READ_ONLY)
+
+    def _complete_command(self, text: str) -> Sequence[str]:
+        branch = self._view.branch
+        if commands.is_query(text) or not self._view.is_live:
+            return commands.complete_query(text, branch)
+        queries = commands.complete_query(text, branch) if " " not in text else []
+        own = (*commands.complete_message_type(text, branch), *self._complete_edit(text))
+        return (*queries, *own, *self._lab.complete_command(text))
+
+    def _complete_edit(self, text: str) -> list[str]:
+        """Complete `edit ID FIELD` with the selected message's fields and their current values."""
+        stem, _, last = text.rpartition(" ")
+        selected = self._selected
+        if selected is None or stem.split() not in (["edit"], ["edit", f"m{selected.record.id}"]):
+            return []
+        return [f"{stem} {field}" for field in selected.field_labels() if field.startswith(last)]
+
+    def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
+        if commands.is_query(text):
+            return commands.explain_query(text, self._view.branch)
+        if not self._view.is_live or self._store.ui.observer:
+            return hints(", ".join(commands.QUERY_USAGES))
+        if not text.strip():
+            return hints(f"{', '.join(commands.QUERY_USAGES)}, or a lab command such as hold, break or partition")
+        offers = [*commands.complete_message_type(text, self._view.branch), *self._complete_edit(text)]
+        offered = hints("tab: " + "  ".join(offer[text.rindex(" ") + 1 :] for offer in offers)) if offers else ()
+        return (*offered, *self._lab.explain_command(text))

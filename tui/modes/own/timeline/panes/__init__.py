@@ -1,0 +1,1 @@
+"""The panes that replace those of the debugger that describe Raft."""

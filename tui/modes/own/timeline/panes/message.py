@@ -1,0 +1,121 @@
+"""The MESSAGE pane for user-supplied nodes: the raw message, its fate and cause, and the stderr written meanwhile."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
+from cluster.causes.diagram import FAULT, FOLD
+from cluster.causes.own.explainer import ObservedProtocols
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.commands import display_command
+from cluster.core.types import MS, Micros
+from cluster.telemetry.events import FaultBegan
+from cluster.telemetry.observed import Delivered, ObservedMessage
+from cluster.telemetry.traffic import BODY_CHARS_MAX, MessageRecord
+from cluster.telemetry.turns import LostMessage
+from tui.modes.debugger.panes import message as debugger_message
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.view import DebugView
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import ELLIPSIS, fit, wrap_to_rows
+
+# Stderr counts as concurrent within this time of a message's sending or delivery.
+CONCURRENT_US: Micros = 100 * MS
+_LEAD = 10
+_OTHER_LINES = 6  # the lines that a long body leaves for the rest
+_CAUSES = {
+    "request": "m{cause}, its request",
+    "input": "m{cause}, the sender's preceding input (inferred)",
+    "timer": "a timer (inferred: the sender had no recent input)",
+    "client": "a client operation",
+    "duplicate": "a fault duplicated m{cause}",
+    "manual": "an operator's command",
+}
+
+
+def selected_message(view: DebugView, ui: UiState) -> ObservedMessage | None:
+    traced = view.branch.trace.message(selection.message(view, ui))
+    return None if traced is None else _latest_form(traced)
+
+
+def _latest_form(traced: TracedMessage) -> ObservedMessage:
+    received = traced.received
+    message = received.input.message if received and isinstance(received.input, Delivered) else traced.sent.message
+    assert isinstance(message, ObservedMessage), "this pane shows only observed traces"
+    return message
+
+
+def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    row = selection.row(view, ui)
+    if row is None or row.kind in (FAULT, FOLD):
+        return debugger_message.rows(view, ui, width, height)
+    trace = view.branch.trace
+    traced = trace.message(selection.message(view, ui))
+    if traced is not None:
+        lines = [*_message_rows(trace, traced, width, height)]
+    else:
+        turn = row.turns[0]
+        lines = wrap_to_rows(describe_turn(trace, turn), width, "title")
+        lines += _stderr_rows(trace, {turn.node: turn.at_us}, width)
+    return fit(lines, width, height, ascii=ui.ascii)
+
+
+def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: int) -> Iterator[Row]:
+    sent = traced.sent
+    record = _latest_form(traced).record
+    yield (
+        (f"{sent.kind} ", "title"),
+        (f"m{sent.number}  ", "dim"),
+        (f"{record.sender} → {record.dest}", "accent"),
+        (f"  src {record.src}" if record.src != record.sender else "", "dim"),
+        ("  (manual)" if record.is_manual else "", "warn"),
+    )
+    yield from _body_rows(record, width, max(2, height - _OTHER_LINES))
+    yield from _labelled("sent", f"{format_seconds(sent.at_us)}  {record.size_bytes:,} bytes", width)
+    moments = {sent.sender: sent.at_us}
+    if (received := traced.received) is not None:
+        latency_ms = (received.at_us - sent.at_us) / MS
+        yield from _labelled("delivered", f"{format_seconds(received.at_us)}  {latency_ms:.2f} ms later", width)
+        moments[sent.receiver] = received.at_us
+    elif traced.lost is not None:
+        yield from _labelled("lost", describe_loss_in_full(trace, traced.lost), width, "bad")
+    else:
+        yield from _labelled("waiting", f"not delivered to {record.dest} yet", width, "warn")
+    yield from _labelled("cause", _CAUSES.get(record.cause_kind, "not traced").format(cause=record.cause), width)
+    yield from _stderr_rows(trace, moments, width)
+
+
+def describe_loss_in_full(trace: RunTrace, lost: LostMessage) -> str:
+    """Describe why a message was lost, with the command of the responsible fault."""
+    faults = (each.event for each in trace.events if isinstance(each.event, FaultBegan))
+    command = next((display_command(fault.text) for fault in faults if fault.id == lost.fault), "")
+    return f"{describe_loss(lost)}: {command}" if command else describe_loss(lost)
+
+
+def _labelled(label: str, text: str, width: int, style: str = "text") -> list[Row]:
+    return wrap_to_rows(text, width, style, label.ljust(_LEAD), lines_max=2)
+
+
+def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
+    """Break the body into rows without changing its spaces. An ellipsis marks text that is cut off or not logged."""
+    text = record.body + (ELLIPSIS if len(record.body.encode()) >= BODY_CHARS_MAX else "")
+    if len(text) > width * lines_max:
+        text = text[: width * lines_max - 1] + ELLIPSIS
+    return [((text[start : start + width], "text"),) for start in range(0, len(text), width)]
+
+
+def _stderr_rows(trace: RunTrace, moments: dict[str, Micros], width: int) -> list[Row]:
+    """Return the stderr lines that each node wrote around its moment, in time order."""
+    assert isinstance(trace.protocols, ObservedProtocols), "this pane shows only observed traces"
+    stderr = trace.protocols.explainer.stderr
+    lines = [
+        line
+        for node, at_us in moments.items()
+        for line in stderr.between(node, at_us - CONCURRENT_US, at_us + CONCURRENT_US)
+    ]
+    return [
+        row
+        for line in sorted(lines, key=lambda line: line.at_us)
+        for row in wrap_to_rows(line.text, width, "text", f"{line.node} stderr ", lines_max=2)
+    ]

@@ -1,0 +1,49 @@
+"""The timeline's narrator for user-supplied nodes: describes the selected row and the keys that apply to it."""
+
+from __future__ import annotations
+
+from cluster.causes.descriptions import describe_turn
+from cluster.causes.diagram import FAULT, FOLD, HELD, NOTE, DiagramRow, is_violation_row
+from cluster.causes.trace import RunTrace
+from tui.modes.debugger.panes import labels, selection
+from tui.modes.debugger.view import DebugView
+from tui.modes.own.timeline.panes.message import describe_loss_in_full
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import count, fit, wrap_to_rows
+
+
+def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the notice, the running command, or a description followed by the next step in a row of its own."""
+    row = selection.row(view, ui)
+    notice = selection.debugger_state(ui).notice
+    next_step = ""
+    if notice or view.busy or row is None:
+        text = notice or (f"{view.busy} …" if view.busy else "No messages yet.")
+    else:
+        text, next_step = _explain_row(view.branch.trace, row, selection.message(view, ui))
+    if row is not None and row.kind == HELD and ui.observer:
+        next_step = ""
+    lines = wrap_to_rows(text, width - 1, "warn" if notice else "text", " ", lines_max=max(1, height - bool(next_step)))
+    return fit([*lines, ((f" {next_step}", "dim"),)], width, height, ascii=ui.ascii)
+
+
+def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, str]:
+    if is_violation_row(row):
+        return labels.faults_and_changes(row.events), "Press w for the witness, or / to search for one of its values."
+    if row.kind == FAULT:
+        return f"{labels.faults_and_changes(row.events)}.", "Press e for the first message that it dropped."
+    if row.kind == FOLD:
+        summary = labels.fold_labels(row, is_observed=True)[-2]
+        return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
+    if row.kind == NOTE:
+        return f"{describe_turn(trace, row.turns[0])}.", "Press c for the message that led to this."
+    traced = trace.message(number)
+    assert traced is not None, "a row lists only traced messages"
+    sent = traced.sent
+    route = f"{sent.kind} m{number} from {sent.sender} to {sent.receiver}"
+    if row.kind == HELD:
+        queue = f" {count(len(row.messages), 'message')} wait on this link." if len(row.messages) > 1 else ""
+        return f"{route} is waiting.{queue}", "Press r to deliver it, d to drop it, E to edit it or l to delay it."
+    if traced.lost is not None:
+        return f"{route} is lost: {describe_loss_in_full(trace, traced.lost)}.", "Press w for the causes."
+    return f"{route} is delivered.", "Press c for its cause, e for its effect, or w for the chain."

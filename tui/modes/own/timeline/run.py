@@ -1,0 +1,142 @@
+"""Supplies the timeline of user-supplied nodes from a running lab or a recording.
+
+The router always logs messages, so a running lab is traced from the moment at which the dashboard attaches.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterable
+from contextlib import closing
+
+from msgspec.structs import replace
+
+from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
+from cluster.causes.diagram import HELD, Diagram, DiagramRow
+from cluster.causes.own.run import ObservedRun
+from cluster.core.errors import UsageError
+from cluster.core.types import Role
+from cluster.session.recorded_trace import END_OF_TIME_US, load_observed_run
+from cluster.session.recording import Recording
+from cluster.telemetry import traffic
+from cluster.telemetry.events import Event, ProcessChanged, RoleTaken
+from cluster.telemetry.view import ClusterView
+from tui.modes.debugger.lab_timeline import HIDDEN_LAG_STEPS, LiveTimeline
+from tui.modes.debugger.run import DebugRun, build_branch
+from tui.modes.debugger.svg_export import export_svg
+
+
+def _reject_export(name: str, data: bytes) -> None:
+    raise UsageError(f"cannot write {name}: this dashboard does not save files")
+
+
+def _create_reader(run: ObservedRun, write: WriteFile | None) -> ReadOnlyDebugger[ObservedRun]:
+    reader = ReadOnlyDebugger(run, write or _reject_export)
+    reader.formats["svg"] = export_svg
+    return reader
+
+
+def load_timeline(path: str, write: WriteFile | None) -> DebugRun:
+    """Read the messages of a recording. The file is opened again, so that this can run in a thread during playback."""
+    with closing(Recording(path)) as recording:
+        run = load_observed_run(recording)
+    return DebugRun(_create_reader(run, write), "replay", run.gap_warning)
+
+
+class OwnTimeline(LiveTimeline):
+    """Traces a running lab. Pass it every event with `add_events`.
+
+    Args:
+        lab: Returns the current cluster view.
+        is_shown: Returns whether the timeline is on screen.
+        write: Saves an export.
+    """
+
+    def __init__(self, lab: Callable[[], ClusterView], is_shown: Callable[[], bool], write: WriteFile | None) -> None:
+        self._lab = lab
+        self._is_shown = is_shown
+        self._reader = _create_reader(_run_from(lab()), write)
+        self._diagram = Diagram(self._reader.run.trace)
+        self._waiting: tuple[tuple[int, ...], ...] = ()
+        self._restarted: ObservedRun | None = None
+        self._events: list[Event] = []  # not passed to the run yet, because a query may be reading it in a thread
+        super().__init__(self._reader, "")
+        self.view = replace(self.view, is_live=True)
+
+    def add_events(self, events: Iterable[Event]) -> None:
+        self._events += events
+
+    def restart(self) -> None:
+        """Start a new trace from the current view. Call this after events were missed."""
+        self._restarted = _run_from(self._lab())
+        self._events = []
+
+    async def refresh(self) -> None:
+        """Extend the trace, and redraw if the timeline is shown or lags far behind."""
+        async with self._debugger_lock:
+            run = self._extend_trace()
+            branch = self.view.branch
+            if not self._is_shown() and run.steps_available - branch.steps < HIDDEN_LAG_STEPS:
+                return
+            waiting = self._find_waiting_messages()
+            if run.steps_available != branch.steps or run.trace is not branch.trace or waiting != self._waiting:
+                self._waiting = waiting
+                self._update_view(**await asyncio.to_thread(self._rebuild_branches))
+            if (state := self._describe_state()) != self.view.source:
+                self._update_view(source=state)
+
+    def _extend_trace(self) -> ObservedRun:
+        if self._restarted is not None:
+            self._reader.run = self._restarted
+            self._reader.step = 0
+            self._restarted = None
+        run = self._reader.run
+        for event in self._events:
+            run.add_event(event)
+        self._events = []
+        run.settle(END_OF_TIME_US if self._lab().closed else run.reported_us)
+        return run
+
+    def _find_waiting_messages(self) -> tuple[tuple[int, ...], ...]:
+        """Return the IDs of the held messages by link, oldest first. In a frozen lab, include those in flight."""
+        is_frozen = self._lab().frozen
+        links: dict[tuple[str, str], list[int]] = {}
+        for number, record in sorted(self._reader.run.undelivered.items()):
+            traced = self._reader.run.trace.message(number)
+            if traced is not None and (is_frozen or record.state == traffic.HELD):
+                links.setdefault((traced.sent.sender, traced.sent.receiver), []).append(number)
+        return tuple(map(tuple, links.values()))
+
+    def _describe_state(self) -> str:
+        view = self._lab()
+        state = "stopped" if view.closed else "frozen" if view.frozen else view.traffic.phase
+        skipped = self._reader.run.skipped
+        return f"lab {state}" + (f", {skipped:,} messages not traced" if skipped else "")
+
+    def _rebuild_branches(self) -> dict[str, object]:
+        run = self._reader.run
+        if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
+            self._diagram = Diagram(run.trace)
+        branch = build_branch(run, diagram=self._diagram)
+        held = [DiagramRow(HELD, branch.steps, branch.steps, branch.length_us, link) for link in self._waiting]
+        return {"branches": (replace(branch, rows=(*branch.rows, *held)),)}
+
+
+def _run_from(view: ClusterView) -> ObservedRun:
+    """Create a run with the processes, leader, faults, violations, messages and stderr that the view already has."""
+    assert view.lab is not None, "a session begins with `LabOpened`"
+    run = ObservedRun(view.lab, over=False)
+    events: list[Event] = [active.fault for active in view.faults.values()]
+    events += [ProcessChanged(change.at_us, change.node, change.state, 0, 0, "") for change in view.process_changes]
+    events += [
+        RoleTaken(term.node, term.began_us, Role.LEADER.value, term.term, term.node, "sent leader messages")
+        for term in view.leader_terms
+        if not term.ended_us
+    ]
+    events += view.checks.values()
+    events += [traffic.StderrLogged(view.now_us, lines) for lines in view.traffic.stderr.values()]
+    records = {**view.traffic.messages, **view.traffic.held}
+    events.append(traffic.MessagesLogged(view.traffic.counts.at_us, tuple(records.values())))
+    for event in (*events, *filter(None, [view.traffic.result])):
+        run.add_event(event)
+    return run

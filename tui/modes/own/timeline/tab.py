@@ -1,0 +1,87 @@
+"""Opens the timeline tab of user-supplied nodes, and keeps the selection on a waiting message while rows are added."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from cluster.causes.debugger import WriteFile
+from cluster.causes.diagram import HELD
+from cluster.session.playback import Playback
+from cluster.telemetry.events import Event, FreezeChanged
+from cluster.telemetry.traffic import InterceptionChanged, Intervened, MessagesLogged
+from tui.modes.debugger.panes import selection
+from tui.modes.debugger.run import DebugRun
+from tui.modes.debugger.state import DebuggerState
+from tui.modes.debugger.timeline_tab import Debugger, TimelineTab
+from tui.modes.debugger.view import DebugView
+from tui.modes.own.timeline.run import OwnTimeline, load_timeline
+from tui.shell.controller import Context
+
+
+class OwnTimelineTab(TimelineTab):
+    def __init__(self, context: Context, debugger: Debugger, write: WriteFile | None) -> None:
+        super().__init__(context, debugger)
+        self._write = write
+        self._timeline: OwnTimeline | None = None
+        self._expects_messages = False  # whether the next logged messages are the result of an operator's command
+
+    def open(self) -> None:
+        if isinstance(self._session, Playback):
+            super().open()
+            return
+        self.collect_trace()
+        self._show()
+        self._refresh()
+
+    def collect_trace(self) -> None:
+        if self._timeline is None:
+            store = self._store
+            self._timeline = OwnTimeline(lambda: store.view, lambda: store.ui.screen == "time", self._write)
+            store.listen_to_events(self._add_events)
+            self._follow(self._timeline)
+
+    def restart_trace(self) -> None:
+        if self._timeline is not None:
+            self._timeline.restart()
+
+    def _load_recording(self, path: str) -> DebugRun:
+        return load_timeline(path, self._write)
+
+    def _add_events(self, events: tuple[Event, ...]) -> None:
+        """Pass events to the trace. Redraw at once after an intervention or in a frozen lab, where the user waits."""
+        assert self._timeline is not None, "events are received only while tracing"
+        self._timeline.add_events(events)
+        self._expects_messages |= any(
+            isinstance(event, Intervened | InterceptionChanged | FreezeChanged) for event in events
+        )
+        has_messages = any(isinstance(event, MessagesLogged) for event in events)
+        if has_messages and (self._expects_messages or self._store.view.frozen):
+            self._expects_messages = False
+            self._refresh()
+
+    def _refresh(self) -> None:
+        if self._timeline is not None:
+            self._dashboard.run_in_background(self._timeline.refresh(), "timeline")
+
+    def _selection_after(self, new: DebugView) -> DebuggerState:
+        """Return the selection for the redrawn view. Waiting messages are the last rows, so their indexes change.
+
+        A selected waiting message stays selected. Once it is gone, or if the selection follows the newest row, select
+        the message at the breakpoint, else the oldest waiting one, else the newest row.
+        """
+        old = self._store.get(DebugView)
+        ui = self._store.ui
+        state = super()._selection_after(new)
+        if new.branch is old.branch:
+            return state
+        row = selection.row(old, ui)
+        was_waiting = row is not None and row.kind == HELD
+        rows = selection.expand_folds(new.branch, state.expanded_folds)
+        if not was_waiting and (state.step != new.branch.steps or state.match_number):
+            return state
+        waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
+        if not waiting:
+            return replace(state, row=max(0, len(rows) - 1), message=0, step=new.branch.steps)
+        preferred = (selection.message(old, ui), self._store.view.traffic.interception.stopped_at)
+        number = next((number for number in preferred if number in waiting), min(waiting))
+        return replace(state, row=waiting[number], message=number, step=new.branch.steps)
