@@ -242,8 +242,8 @@ class Diagram:
         sent = delivery.sent
         kind = protocols.message_kinds[sent.kind]
         late = kind.awaited_by not in ("", before)
-        is_manual = isinstance(turn.input, Delivered) and turn.input.message.record.is_manual
-        routine = (protocols.is_routine(sent) or late) and not is_manual and not _has_visible_effect(protocols, turn)
+        is_notable = isinstance(turn.input, Delivered) and turn.input.is_notable
+        routine = (protocols.is_routine(sent) or late) and not is_notable and not _has_visible_effect(protocols, turn)
         content = protocols.grouping_key(sent)
         broadcast = None if kind.is_response else (sent.step, sent.sender, sent.kind, content, routine)
         responses = (turn.node, sent.kind, content) if kind.is_response else None

@@ -67,10 +67,14 @@ def _whole_number(digits: str) -> re.Pattern[str]:
 
 
 class Delivered(msgspec.Struct, frozen=True, gc=False):
-    """The router delivered a message. `sender` is a node, a service or `traffic.CLIENTS`."""
+    """The router delivered a message. `sender` is a node, a service or `traffic.CLIENTS`.
+
+    `is_notable`: an operator handled the message or stepped through it, so it is shown even if its type is routine.
+    """
 
     sender: str
     message: ObservedMessage
+    is_notable: bool = False
 
 
 class Emitted(msgspec.Struct, frozen=True, gc=False):

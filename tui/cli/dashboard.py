@@ -174,6 +174,7 @@ async def _show_own(session: Session, initial: ClusterView, ui: UiState, theme: 
     from tui.cli.own_final_checks import format_verdict, needs_final_checks, run_final_checks
     from tui.cli.own_report import derive_own_verdict
     from tui.modes.own.mode import OwnTimelineMode
+    from tui.shell.store import Store
 
     timeline = OwnTimelineMode(write=lambda name, data: write_atomically(Path(name), data))
     app = build_app(session, initial, ui, theme, DashboardOptions([timeline]))
@@ -181,7 +182,8 @@ async def _show_own(session: Session, initial: ClusterView, ui: UiState, theme: 
     is_interrupted = False
 
     async def finish() -> None:
-        nonlocal is_interrupted
+        nonlocal is_interrupted, store
+        store = Store(store.view, store.ui, store.client_name)  # without the listeners of the closed dashboard
         if not app.lost and needs_final_checks(store):
             _print_notice("running the final checks (ctrl+c to skip)")
             try:

@@ -49,6 +49,7 @@ class CommandResponse(msgspec.Struct, frozen=True):
         message: The text of the response.
         undoable: Whether the command started a fault that the undo key can end.
         informative: Whether the response is worth showing even on success, as for a read.
+        names_command: Whether a successful response repeats the command, so that it is shown alone.
     """
 
     command: str
@@ -56,10 +57,13 @@ class CommandResponse(msgspec.Struct, frozen=True):
     message: str
     undoable: bool
     informative: bool
+    names_command: bool = False
 
     @property
     def line(self) -> str:
         """The command, followed by its response if the command failed or the response is informative."""
+        if self.ok and self.names_command:
+            return self.message
         return f"{self.command}: {self.message}" if self.message and (self.informative or not self.ok) else self.command
 
 
@@ -158,7 +162,8 @@ class Store:
         undoable = verb is not None and verb.lasts and event.ok
         asked = verb is not None and (verb.group in _INFORMATIVE_GROUPS or verb.verb in _INFORMATIVE_VERBS)
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
-        return CommandResponse(text, event.ok, event.answer, undoable, asked)
+        names_command = verb is not None and verb.group == "messages"
+        return CommandResponse(text, event.ok, event.answer, undoable, asked, names_command)
 
     def _reconcile(self, ui: UiState) -> UiState:
         for reconciler in self._reconcilers:

@@ -18,13 +18,13 @@ from cluster.causes.trace import RunTrace
 from cluster.core.raft.ready import Tick
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry import turns
-from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged, RoleTaken
+from cluster.telemetry.events import FaultBegan, FaultEnded, FreezeChanged, LightChanged, ProcessChanged, RoleTaken
 from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage, RoleInferred
 from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, TYPES_MAX, MessageRecord
 from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
-LabEvent = FaultBegan | FaultEnded | LightChanged | ProcessChanged | RoleTaken
+LabEvent = FaultBegan | FaultEnded | FreezeChanged | LightChanged | ProcessChanged | RoleTaken
 
 SEND: Final = "(send)"  # the input kinds of turns that are not deliveries
 ROLE: Final = "(role)"
@@ -51,6 +51,7 @@ class TraceBuilder:
         self._recent: dict[tuple[str, bool], deque[Micros]] = {}  # send times, by type and whether lost
         self._faults: dict[int, FaultBegan] = {}
         self._processes: dict[NodeId, str] = {}
+        self._is_frozen = False
 
     def _next_step(self, machine_us: Micros) -> tuple[int, Micros]:
         self.times.append(max(self.times[-1], machine_us - self._zero_us))
@@ -111,9 +112,8 @@ class TraceBuilder:
         traced = self.trace.message(record.id)
         assert traced is not None, "the message was sent first"
         sent = traced.sent
-        self._add_turn(
-            record.changed_us, sent.receiver, sent.kind, Delivered(sent.sender, ObservedMessage(record)), record.id
-        )
+        delivered = Delivered(sent.sender, ObservedMessage(record), is_notable=record.is_manual or self._is_frozen)
+        self._add_turn(record.changed_us, sent.receiver, sent.kind, delivered, record.id)
 
     def _add_loss(self, record: MessageRecord) -> None:
         why = _LOSS_CAUSES.get(record.reason, "overflow")
@@ -173,6 +173,8 @@ class TraceBuilder:
             case FaultEnded():
                 self._faults.pop(event.id, None)
                 self._add_external(event)
+            case FreezeChanged():
+                self._is_frozen = event.frozen
             case LightChanged():
                 self._add_external(event)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Sequence
+from itertools import takewhile
 from operator import attrgetter
 from typing import Final
 
@@ -21,7 +22,7 @@ from cluster.causes.own.rendering import leadership_of
 from cluster.causes.participants import is_node
 from cluster.causes.patterns import Pattern
 from cluster.causes.trace import RunTrace
-from cluster.core.types import Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.observed import Emitted, ObservedMessage, RoleInferred
 from cluster.telemetry.traffic import StderrLine
@@ -31,6 +32,7 @@ from cluster.text.plaintext import mask_controls
 SUMMARY_CHARS_MAX: Final = 120
 STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
+_LEADER_BURST_US: Final[Micros] = 100 * MS  # the time in which a new leader sends to all of its peers
 _CAUSED_BY_INPUT: Final = ("request", "input")
 _at_us = attrgetter("at_us")
 
@@ -111,8 +113,7 @@ class ObservedExplainer(Explainer):
             cause = trace.handler_of if record.cause_kind in _CAUSED_BY_INPUT else trace.sender_of
             return Causes((), _earlier(cause(record.cause), turn))
         if isinstance(turn.input, RoleInferred) and turn.change("role") and _leads(trace, turn.node, turn.step):
-            # The evidence is the node's last output, so the input behind that output made it leader.
-            output = next((each for each in trace.turns_before(turn) if each.sent), None)
+            output = _find_first_leader_output(trace, turn)
             return Causes((), output and (self.find_decision(trace, output.sent[0], output) or output))
         return None
 
@@ -150,6 +151,13 @@ class ObservedExplainer(Explainer):
 
 def _leads(trace: RunTrace, node: NodeId, step: int) -> bool:
     return trace.value(node, "role", step) == "leader"
+
+
+def _find_first_leader_output(trace: RunTrace, inferred: Turn) -> Turn | None:
+    """Find the first of the messages from which a node's leadership was inferred. They are its latest output."""
+    recent = takewhile(lambda turn: inferred.at_us - turn.at_us <= _LEADER_BURST_US, trace.turns_before(inferred))
+    outputs = [turn for turn in recent if turn.sent]
+    return next((turn for turn in reversed(outputs) if turn.sent[0].kind == outputs[0].sent[0].kind), None)
 
 
 def _earlier(cause: Turn | None, effect: Turn) -> Turn | None:

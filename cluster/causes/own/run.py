@@ -21,7 +21,16 @@ from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.causes.violations import RecordedViolation, list_violations
 from cluster.core.types import MS, Micros
 from cluster.telemetry import traffic
-from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, LightChanged, ProcessChanged, RoleTaken
+from cluster.telemetry.events import (
+    Event,
+    FaultBegan,
+    FaultEnded,
+    FreezeChanged,
+    LabOpened,
+    LightChanged,
+    ProcessChanged,
+    RoleTaken,
+)
 from cluster.telemetry.traffic import MessageRecord
 
 STEPS_MAX: Final = 100_000  # two per message
@@ -97,7 +106,7 @@ class ObservedRun:
                 self._queue.append(((event.at_us, _LAST, 0), event))
             case RoleTaken():  # follows the messages from which it was inferred
                 self._queue.append(((event.at_us, _LAST, 0), event))
-            case FaultBegan() | FaultEnded() | ProcessChanged():
+            case FaultBegan() | FaultEnded() | FreezeChanged() | ProcessChanged():
                 self._queue.append(((event.at_us, 0, 0), event))
 
     def _queue_messages(self, records: tuple[MessageRecord, ...]) -> None:

@@ -91,13 +91,13 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
 
 
 def _observed_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
-    """Return the type with as many of the body's fields as fit, then ever shorter beginnings of the type."""
+    """Return the type with ever fewer of the body's fields, then with their values only, then shortened."""
     fields = message.field_labels()
     with_fields = [" ".join([kind, *fields[:kept]]) for kept in range(len(fields), 0, -1)]
     values = [field.partition("=")[2] for field in fields]
     with_values = [" ".join([kind, *values])] if values else []
     shortened = [f"{kind[:kept]}…" for kept in range(len(kind) - 2, 1, -1)]
-    return *with_fields[:1], *with_values, *with_fields[1:], kind, *shortened
+    return *with_fields, *with_values, kind, *shortened
 
 
 @lru_cache(maxsize=256)

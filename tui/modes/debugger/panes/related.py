@@ -50,7 +50,7 @@ def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reaso
         return ()  # a fault has no cause inside the cluster
     turn = selection.turn(row, message)
     if row.kind == LOSS or turn is None:
-        return _causes_of_message(branch.trace, message, 0, "")
+        return _causes_of_message(branch.trace, message, row.step, "")  # the step is part of the cache key
     return _causes_of_message(branch.trace, message, turn.step, turn.node)
 
 

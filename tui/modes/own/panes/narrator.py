@@ -73,7 +73,8 @@ def _frozen(view: ClusterView) -> Narration | None:
     stopped_at = view.traffic.interception.stopped_at
     where = f" at a breakpoint, before m{stopped_at}" if stopped_at else ""
     text = f"The lab is frozen{where}. The nodes' timers will fire at once when it resumes."
-    return Narration(text, "warn", "Press f to resume, or 4 and then s to step through the messages.")
+    remove = " Type :break off to remove breakpoints." if stopped_at else ""
+    return Narration(text, "warn", f"Press f to resume, or 4 and then s to step.{remove}")
 
 
 def _holding(view: ClusterView) -> Narration | None:

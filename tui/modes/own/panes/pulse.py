@@ -1,4 +1,4 @@
-"""The summary bar: the check status, the leader, held messages, client operations and the program."""
+"""The summary bar: the check status, the leader, held messages and their rules, client operations and the program."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         parts.append(("no leader", "warn"))
     if view.traffic.held:
         parts.append((f"‖ {count(len(view.traffic.held), 'message')} held", "accent"))
+    parts += [(rule, "accent") for rule in view.traffic.interception.rules]
     if view.ops is not None:
         parts.append((f"{format_number(view.ops.ok)} of {format_number(view.ops.invoked)} operations ok", "text"))
     parts.append((redact_paths(view.lab.program), "dim"))

@@ -37,6 +37,7 @@ class OwnTimelineController(DebuggerController):
             "break-on-type": partial(self._propose_rule, "break on"),
             "step-message": partial(self.run_command, "step"),
             "deliver-message": partial(self._apply_to_waiting, "deliver"),
+            "deliver-all": partial(self.run_command, "deliver all"),
             "drop-held": partial(self._apply_to_waiting, "drop"),
             "delay-message": self._propose_delay,
             "duplicate-message": self._duplicate,

@@ -26,7 +26,7 @@ _LEAD = 10
 _OTHER_LINES = 6  # the lines that a long body leaves for the rest
 _CAUSES = {
     "request": "m{cause}, its request",
-    "input": "m{cause}, the sender's preceding input (inferred)",
+    "input": "m{cause}, the sender's last input{age} (inferred)",
     "timer": "a timer (inferred: the sender had no recent input)",
     "client": "a client operation",
     "duplicate": "a fault duplicated m{cause}",
@@ -36,10 +36,10 @@ _CAUSES = {
 
 def selected_message(view: DebugView, ui: UiState) -> ObservedMessage | None:
     traced = view.branch.trace.message(selection.message(view, ui))
-    return None if traced is None else _latest_form(traced)
+    return None if traced is None else latest_form(traced)
 
 
-def _latest_form(traced: TracedMessage) -> ObservedMessage:
+def latest_form(traced: TracedMessage) -> ObservedMessage:
     received = traced.received
     message = received.input.message if received and isinstance(received.input, Delivered) else traced.sent.message
     assert isinstance(message, ObservedMessage), "this pane shows only observed traces"
@@ -63,7 +63,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: int) -> Iterator[Row]:
     sent = traced.sent
-    record = _latest_form(traced).record
+    record = latest_form(traced).record
     yield (
         (f"{sent.kind} ", "title"),
         (f"m{sent.number}  ", "dim"),
@@ -82,8 +82,15 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
         yield from _labelled("lost", describe_loss_in_full(trace, traced.lost), width, "bad")
     else:
         yield from _labelled("waiting", f"not delivered to {record.dest} yet", width, "warn")
-    yield from _labelled("cause", _CAUSES.get(record.cause_kind, "not traced").format(cause=record.cause), width)
+    yield from _labelled("cause", _describe_cause(trace, record, sent.at_us), width)
     yield from _stderr_rows(trace, moments, width)
+
+
+def _describe_cause(trace: RunTrace, record: MessageRecord, sent_us: Micros) -> str:
+    """Name the cause. The age of an input helps to judge the inference: a timer may have fired since."""
+    received = trace.handler_of(record.cause)
+    age = "" if received is None else f", {(sent_us - received.at_us) / MS:.1f} ms earlier"
+    return _CAUSES.get(record.cause_kind, "not traced").format(cause=record.cause, age=age)
 
 
 def describe_loss_in_full(trace: RunTrace, lost: LostMessage) -> str:

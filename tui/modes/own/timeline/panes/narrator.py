@@ -5,9 +5,10 @@ from __future__ import annotations
 from cluster.causes.descriptions import describe_turn
 from cluster.causes.diagram import FAULT, FOLD, HELD, NOTE, DiagramRow, is_violation_row
 from cluster.causes.trace import RunTrace
+from cluster.telemetry.events import FaultBegan
 from tui.modes.debugger.panes import labels, selection
 from tui.modes.debugger.view import DebugView
-from tui.modes.own.timeline.panes.message import describe_loss_in_full
+from tui.modes.own.timeline.panes.message import describe_loss_in_full, latest_form
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrap_to_rows
 
@@ -31,16 +32,17 @@ def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, st
     if is_violation_row(row):
         return labels.faults_and_changes(row.events), "Press w for the witness, or / to search for one of its values."
     if row.kind == FAULT:
-        return f"{labels.faults_and_changes(row.events)}.", "Press e for the first message that it dropped."
+        begins = any(isinstance(each.event, FaultBegan) for each in row.events)
+        return f"{labels.faults_and_changes(row.events)}.", "Press e for the first message that it dropped." * begins
     if row.kind == FOLD:
-        summary = labels.fold_labels(row, is_observed=True)[-2]
+        summary = labels.fold_labels(row, is_observed=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
     if row.kind == NOTE:
         return f"{describe_turn(trace, row.turns[0])}.", "Press c for the message that led to this."
     traced = trace.message(number)
     assert traced is not None, "a row lists only traced messages"
-    sent = traced.sent
-    route = f"{sent.kind} m{number} from {sent.sender} to {sent.receiver}"
+    record = latest_form(traced).record
+    route = f"{traced.sent.kind} m{number} from {record.sender} to {record.dest}"
     if row.kind == HELD:
         queue = f" {count(len(row.messages), 'message')} wait on this link." if len(row.messages) > 1 else ""
         return f"{route} is waiting.{queue}", "Press r to deliver it, d to drop it, E to edit it or l to delay it."
