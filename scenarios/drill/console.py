@@ -16,7 +16,7 @@ from cluster.core.errors import UsageError
 from scenarios.drill.actions import DrillAction, LineId, Verb, command_name
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
-from scenarios.drill.log import ActionOutcome, ActionRecord, current_pins
+from scenarios.drill.log import ActionOutcome, ActionRecord, current_pins, is_resolve_accepted, last_action
 from scenarios.drill.observations import ObservedLine
 
 COMPARISON_NOTICE = "one more request batch will run without your mitigations, for comparison"
@@ -96,12 +96,8 @@ class Console:
 
     def resume(self) -> None:
         """Recompute `resolve_requested` after the journal was restored."""
-        journal = self._journal
-        requested_s = max(
-            (record.at_s for record in journal.actions if record.action.verb == Verb.RESOLVE), default=0.0
-        )
-        before = [batch for batch in journal.affected if batch.ended_s <= requested_s]
-        self.resolve_requested = bool(before) and before[-1].clean
+        request = last_action(self._journal.actions, Verb.RESOLVE)
+        self.resolve_requested = request is not None and is_resolve_accepted(self._journal.affected, request.at_s)
 
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
         """Return the line id or file that `pin` names, and the text of the line. Raise `UsageError` if absent."""

@@ -24,6 +24,7 @@ from scenarios.drill.log import (
     BatchResult,
     DrillLog,
     current_pins,
+    last_action,
 )
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import (
@@ -138,7 +139,8 @@ def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
 
 def last_note(log: DrillLog) -> str:
     """Return the trainee's last note, or ""."""
-    return next((record.action.argument for record in reversed(log.actions) if record.action.verb == Verb.NOTE), "")
+    note = last_action(log.actions, Verb.NOTE)
+    return note.action.argument if note is not None else ""
 
 
 # ---- diagnosis and evidence

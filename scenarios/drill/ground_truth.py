@@ -10,16 +10,20 @@ from collections.abc import Iterable
 
 import msgspec
 
-# Words that may accompany a detail without naming anything, as in "it was worker w1".
+# Words that may accompany a detail without naming anything, as in "I think it was worker w1".
 _FILLER_WORDS = frozenset(
     re.findall(
         r"\w+",
-        """a account address an and at between cart client customer database event from host id instance intent ip
-        is it job key leader link member node number on order page payment process product purchase
-        release replica request scheduler server service shard the to transaction transfer url user
-        visitor was worker""",
+        """a account address affected an and answer are at between both called cart client customer database event
+        example for from host i id in instance intent ip is it its job key leader link member name named node number of
+        on one order page payment probably process product purchase release replica request s scheduler server service
+        shard that the think this to transaction transfer url user visitor was were word worker""",
     )
 )
+_NEGATED_WORD = re.compile(r"\bnot (\w+)")
+# Numbers that are context and name no candidate: "in batch 4", "for 2.5 s".
+_CONTEXT_NUMBER = re.compile(r"\bbatch \d+\b|(?<![\w.-])\d+(?:\.\d+)? ?(?:ms|s|seconds|times)\b")
+_SPELLED_OUT_NAME = re.compile(r"\b([a-z]+) (\d+)\b")  # "node 3", which may stand for "n3"
 
 
 class InjectedFault(msgspec.Struct, frozen=True):
@@ -58,18 +62,37 @@ class GroundTruth(msgspec.Struct, frozen=True, omit_defaults=True):
     examples: tuple[EvidenceExample, ...] = ()
 
 
-def matches_detail(answer: str, details: Iterable[str]) -> bool:
-    """Return whether a free-text answer names at least one of the correct `details`, and nothing else.
+def matches_detail(answer: str, details: Iterable[str], question: str = "") -> bool:
+    """Return whether a free-text answer names at least one of the correct `details`, and no other candidate.
 
     Case, punctuation and word order are ignored. A detail's numbered parts suffice: "1003" names "order-1003".
+    If every detail is numbered, only terms with a digit are candidates. Otherwise any word is, except for common words
+    and those of the `question`.
     """
-    words = _split_words(answer)
-    named: set[str] = set()
-    for parts in map(_split_words, details):
-        numbered = {part for part in parts if any(map(str.isdigit, part))}
-        if (numbered or parts) <= words:
-            named |= parts
-    return bool(named) and words <= named | _FILLER_WORDS
+    candidates = [_split_words(detail) for detail in details]
+    text = _join_spelled_out_names(" ".join(answer.casefold().split()), set[str]().union(*candidates))
+    words = _split_words(text)
+    named = set[str]().union(*(parts for parts in candidates if (set(filter(_has_digit, parts)) or parts) <= words))
+    terms = _CONTEXT_NUMBER.sub(" ", text).split()
+    if all(any(map(_has_digit, parts)) for parts in candidates):
+        terms = [term for term in terms if _has_digit(term)]
+    common = _FILLER_WORDS | {word for word in _split_words(question) if not _has_digit(word)}
+    is_denied = not named.isdisjoint(_NEGATED_WORD.findall(text))
+    return bool(named) and not is_denied and _split_words(" ".join(terms)) <= named | common
+
+
+def _join_spelled_out_names(text: str, known: set[str]) -> str:
+    """Replace "kv 4" with "kv4", and "node 3" with "n3", where the result is one of the `known` words."""
+
+    def join(found: re.Match[str]) -> str:
+        word, number = found.groups()
+        return next((name for name in (word + number, word[0] + number) if name in known), found[0])
+
+    return _SPELLED_OUT_NAME.sub(join, text)
+
+
+def _has_digit(text: str) -> bool:
+    return any(map(str.isdigit, text))
 
 
 def _split_words(text: str) -> set[str]:

@@ -196,13 +196,18 @@ def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
     found = list[SavedDrill]()
     errors = list[str]()
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
-        if _is_in_progress(path) or _read_resumable(path) is not None:
+        if is_open(path):
             continue
         try:
             found.append(read(path))
         except UsageError as error:
             errors.append(str(error))
     return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors
+
+
+def is_open(path: Path) -> bool:
+    """Return whether a file is the checkpoint of a running or resumable drill, whose answers must stay hidden."""
+    return _is_in_progress(path) or _read_resumable(path) is not None
 
 
 def list_resumable(folder: Path | None) -> list[tuple[Path, Checkpoint]]:

@@ -144,7 +144,7 @@ class Rubric(msgspec.Struct, frozen=True):
         recovery_target_s: Its target time to recover, likewise.
         detail_question: The question that completes the diagnosis; empty if this drill asks none.
         fixes: The known sets of changes that fix the incident.
-        helpful: The changes that are known to reduce the impact or to belong to a fix.
+        helpful: The changes that are known to reduce the impact, belong to a fix or complete an action item.
         harmful: The changes that were measured to increase the impact when made alone.
         neutral: The changes that were measured to have no effect when made alone.
     """
@@ -193,6 +193,10 @@ class DrillLog(msgspec.Struct, frozen=True):
         """Return the seconds on the scoring clock between two moments: without pauses, and never negative."""
         paused_s = sum(max(0.0, min(to_s, pause.ended_s) - max(from_s, pause.began_s)) for pause in self.pauses)
         return max(0.0, to_s - from_s - paused_s)
+
+    def is_correct(self, diagnosis: ActionRecord | None) -> bool:
+        """Return whether a diagnosis names the true root cause."""
+        return diagnosis is not None and diagnosis.action.root_cause_id == self.plan.root_cause_id
 
     @property
     def duration_s(self) -> float:
@@ -257,10 +261,17 @@ def recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | None
     )
 
 
+def is_resolve_accepted(affected: Sequence[BatchResult], at_s: float) -> bool:
+    """Return whether the console accepts a `resolve` at that time: the latest completed batch must be clean."""
+    completed = [batch for batch in affected if batch.ended_s <= at_s]
+    return bool(completed) and completed[-1].clean
+
+
 def unscored_reason(log: DrillLog, affected: Sequence[BatchResult]) -> str:
     """Return why the drill has no valid score, or "" if it has one."""
     invalid_count = sum(batch.invalid for batch in log.batches)
     all_affected_invalid = not affected and any(batch.affected for batch in log.batches)
     if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
-        return f"the host was overloaded ({invalid_count} of {len(log.batches)} batches had no valid result)"
+        counts = f"{invalid_count} of {len(log.batches)} batches had no valid result"
+        return f"the host was overloaded ({counts})" if any(batch.host_overloaded for batch in log.batches) else counts
     return "" if affected else "the drill ended before the incident started"

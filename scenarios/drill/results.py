@@ -20,7 +20,7 @@ from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import input_name, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.catalog import find_entry
-from scenarios.drill.history import FORMAT, SavedDrill, validate
+from scenarios.drill.history import FORMAT, SavedDrill, is_open, validate
 from scenarios.drill.lab.faults import LAB, build_spec
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec, ScenarioInfo
@@ -52,11 +52,7 @@ class _Envelope(msgspec.Struct, frozen=True):
 
 def read_results(arguments: Sequence[str]) -> ResultSet:
     """Read files, and the `*.json` files of directories. Raise `UsageError` if one is invalid or there are none."""
-    paths = [
-        path
-        for name in arguments
-        for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])
-    ]
+    paths = [path for name in arguments for path in _list_files(Path(name))]
     if not paths:
         raise UsageError(f"{', '.join(arguments)}: no saved drills (*.json) found")
     stems = Counter(path.stem for path in set(paths))
@@ -70,6 +66,10 @@ def read_results(arguments: Sequence[str]) -> ResultSet:
             else:
                 distinct[identity] = result
     return ResultSet(tuple(distinct.values()), tuple(duplicates))
+
+
+def _list_files(path: Path) -> list[Path]:
+    return sorted(file for file in path.glob("*.json") if not is_open(file)) if path.is_dir() else [path]
 
 
 def find_spec(drill: SavedDrill) -> IncidentSpec | None:

@@ -19,7 +19,8 @@ def build_rubric(spec: IncidentSpec, level: int, effects: Effects | None = None)
         for measurement in effects.single_settings:
             rated[effects.classify(measurement)] += measurement.settings
         fixes += [effects.minimal_fix, *((setting,) for setting in rated[Rating.FIXES])]
-    helpful = [*(setting for fix in fixes for setting in fix), *rated[Rating.MITIGATES]]
+    recommended = [setting for item in drill.action_items for setting in item.settings]
+    helpful = [*(setting for fix in fixes for setting in fix), *rated[Rating.MITIGATES], *recommended]
     return Rubric(
         ack_target_s=drill.target_detect_s,
         recovery_target_s=drill.target_recover_s,

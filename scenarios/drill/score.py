@@ -73,6 +73,7 @@ class Reason(StrEnum):
     LATE_RECOVERY = "late_recovery"
     NO_DIAGNOSIS = "no_diagnosis"
     WRONG_DIAGNOSIS = "wrong_diagnosis"
+    UNSUPPORTED_DIAGNOSIS = "unsupported_diagnosis"
     NO_DETAIL = "no_detail"
     WRONG_DETAIL = "wrong_detail"
     NO_EVIDENCE = "no_evidence"

@@ -83,6 +83,7 @@ class DrillSession:
         observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
         self._journal.restore(checkpoint.log, self._plan, observations)
         self._rules = checkpoint.log.rules
+        self._rubric = checkpoint.log.rubric
         self._console.resume()
         self._driver.resume(checkpoint)
 

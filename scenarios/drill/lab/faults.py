@@ -330,7 +330,7 @@ def build_spec(seed: int) -> IncidentSpec:
             trigger=f"During normal operation, {fault.event}.",
             severity=_severity(fault),
             impact=ImpactUnit(one="second of degraded service", many="seconds of degraded service"),
-            detail=DetailQuestion(question="Which node or nodes does the fault affect?"),
+            detail=DetailQuestion(question="Which nodes are faulty, or isolated from the majority?"),
             action_items=kind.follow_ups,
         ).completed(),
     )

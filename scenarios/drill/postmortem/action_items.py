@@ -17,6 +17,7 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import list_releases, rate_setting, was_clean_with
 from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence
 from scenarios.drill.rating import Rating
+from scenarios.drill.rubric import build_rubric
 from scenarios.drill.score import Assessment
 from scenarios.spec.drill import ActionItem
 
@@ -62,13 +63,20 @@ def list_untracked_remedies(facts: IncidentFacts) -> list[str]:
 def _recommended_items(facts: IncidentFacts) -> list[ActionItem]:
     drill = facts.spec.drill
     if drill.action_items:
-        return [item for item in drill.action_items if item.kind != "remediate" or facts.impacted]
+        may_need_remediation = facts.impacted or facts.is_impact_unknown
+        return [item for item in drill.action_items if item.kind != "remediate" or may_need_remediation]
     items = [ActionItem(text=text, settings=_named_settings(facts, text)) for text in drill.fixing_actions]
     return [item for item in items if item.settings]
 
 
 def _substitute_equivalents(facts: IncidentFacts, items: list[ActionItem], changed: list[str]) -> list[ActionItem]:
-    """Accept the responder's value for an item's setting if it is a measured fix that no item names."""
+    """Accept the responder's value for an item's setting if it is a measured fix that no item names.
+
+    This applies only to a setting that belongs to a fix itself. An item with another purpose stays open.
+    """
+    fixing = {
+        setting for fix in build_rubric(facts.spec, facts.log.plan.level, facts.drill.effects).fixes for setting in fix
+    }
     named = {setting for item in items for setting in item.settings}
     equivalents = {
         setting.partition("=")[0]: setting
@@ -77,7 +85,10 @@ def _substitute_equivalents(facts: IncidentFacts, items: list[ActionItem], chang
     }
     substituted = []
     for item in items:
-        settings = tuple(equivalents.pop(setting.partition("=")[0], setting) for setting in item.settings)
+        settings = tuple(
+            equivalents.pop(setting.partition("=")[0], setting) if setting in fixing else setting
+            for setting in item.settings
+        )
         substituted.append(msgspec.structs.replace(item, settings=settings))
     return substituted
 

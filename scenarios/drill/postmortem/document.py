@@ -99,6 +99,8 @@ def _severity(facts: IncidentFacts) -> str:
 def _status(facts: IncidentFacts) -> str:
     if not facts.log.valid_affected:
         status = "not observed"
+    elif facts.is_impact_unknown:
+        status = "impact unknown"
     elif not facts.impacted:
         status = "no impact measured"
     elif facts.resolved_s is not None:
@@ -127,14 +129,14 @@ def _summary(facts: IncidentFacts) -> Iterator[str]:
 
 
 def _summarize_impact(facts: IncidentFacts) -> str:
+    runs = format_count(len(facts.unmeasured), "run")
+    if facts.is_impact_unknown:
+        return f"The customer impact is unknown: {runs} had no valid result, and the other batches were clean."
     if not facts.impacted:
-        text = "No customer impact was measured."
-    else:
-        period = format_duration(facts.impact_duration_s)
-        text = f"Impact: {facts.meter.describe(facts.impacted)}, within a period of {period}."
-    if facts.unmeasured:
-        text += f" This excludes {format_count(len(facts.unmeasured), 'run')} without a valid result."
-    return text
+        return "No customer impact was measured."
+    period = format_duration(facts.impact_duration_s)
+    text = f"Impact: {facts.meter.describe(facts.impacted)}, within a period of {period}."
+    return f"{text} This excludes {runs} without a valid result." if facts.unmeasured else text
 
 
 def _summarize_outcome(facts: IncidentFacts) -> str:
@@ -178,7 +180,7 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
             missing = f" This drill's log has no count of {unit.many}." if unit is not None else ""
             items.append(f"Unit: a violation is one failed correctness check.{missing}")
     else:
-        items.append("Total: none measured")
+        items.append("Total: unknown" if facts.is_impact_unknown else "Total: none measured")
     if facts.unmeasured:
         runs = format_count(len(facts.unmeasured), "run")
         items.append(f"Not counted: {runs} without a valid result ({format_batches(facts.unmeasured)})")
@@ -220,8 +222,7 @@ def _root_cause(facts: IncidentFacts) -> Iterator[str]:
     if facts.spec.drill.key_evidence:
         items.append(as_sentence(f"Key signal: {facts.spec.drill.key_evidence}"))
     if score.correct_details:
-        question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
-        items.append(f"{question}{mark} Answer: {format_details(score.correct_details)}.")
+        items.append(_describe_detail(facts))
     if not score.diagnosis:
         items.append("The responder submitted no diagnosis.")
     elif score.is_diagnosis_correct:
@@ -234,6 +235,15 @@ def _root_cause(facts: IncidentFacts) -> Iterator[str]:
     if score.detail and score.is_detail_correct is False:
         items.append(f"The responder's answer to the detail question, “{score.detail}”, was not accepted.")
     yield _bullets(map(escape_markdown, items))
+
+
+def _describe_detail(facts: IncidentFacts) -> str:
+    """Answer the detail question. If the answer differs between batches, give that of the first one."""
+    question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
+    batches = [batch for batch in facts.log.batches if batch.affected and batch.truth.details]
+    if len({frozenset(batch.truth.details) for batch in batches}) > 1:
+        return f"{question}{mark} Answer for batch {batches[0].number}: {format_details(batches[0].truth.details)}."
+    return f"{question}{mark} Answer: {format_details(facts.drill.score.correct_details)}."
 
 
 def _detection(facts: IncidentFacts) -> Iterator[str]:
@@ -263,7 +273,7 @@ def _response_times(facts: IncidentFacts) -> Iterator[str]:
     if facts.log.rules > 1:
         moments["Time to set a severity"] = _moment(facts.first_action(Verb.SEVERITY))
         moments["Time to the first status update"] = _moment(facts.first_action(Verb.UPDATE))
-    moments["Time to the correct diagnosis"] = _moment(diagnosis) if facts.is_correct(diagnosis) else None
+    moments["Time to the correct diagnosis"] = _moment(diagnosis) if facts.log.is_correct(diagnosis) else None
     if facts.impacted:
         moments["Time to mitigate"] = facts.mitigated_s
     moments["Time to resolve"] = facts.resolved_s

@@ -14,12 +14,13 @@ from scenarios.drill.log import (
     ActionOutcome,
     ActionRecord,
     BatchResult,
+    is_resolve_accepted,
     last_action,
     last_diagnosis,
     recovered_at,
     recovered_since,
 )
-from scenarios.drill.rules.v2 import mitigated_at
+from scenarios.drill.rules.assessment import mitigated_at
 from scenarios.spec.model import IncidentSpec
 
 REPAIR = "repair=yes"  # the lab drill's operation that sends a repair crew
@@ -68,6 +69,11 @@ class IncidentFacts:
         return self.offset_s(self.impacted[-1].ended_s) - self.offset_s(self.impacted[0].began_s)
 
     @property
+    def is_impact_unknown(self) -> bool:
+        """Whether no impact was measured, although the incident may have had some in runs without a valid result."""
+        return bool(self.unmeasured) and not self.impacted
+
+    @property
     def faulted_batches(self) -> list[BatchResult]:
         """The batches in which the incident's own faults were recorded."""
         return [batch for batch in self.log.batches if batch.affected and batch.truth.faults]
@@ -94,12 +100,7 @@ class IncidentFacts:
         return max(request.at_s, self.confirmed_s)
 
     def is_resolve_accepted(self, request: ActionRecord) -> bool:
-        """Return whether the console accepted a `resolve`, which requires that the latest batch was clean."""
-        completed = [batch for batch in self.log.valid_affected if batch.ended_s <= request.at_s]
-        return bool(completed) and completed[-1].clean
-
-    def is_correct(self, diagnosis: ActionRecord | None) -> bool:
-        return diagnosis is not None and diagnosis.action.root_cause_id == self.log.plan.root_cause_id
+        return is_resolve_accepted(self.log.valid_affected, request.at_s)
 
     @property
     def is_repaired(self) -> bool:
@@ -107,7 +108,7 @@ class IncidentFacts:
         if self.log.rules > 1:
             return any(record.outcome is ActionOutcome.REPAIRED for record in self.log.actions)
         return any(
-            record.delayed_until_s and self.is_correct(last_diagnosis(self.log.actions[:index]))
+            record.delayed_until_s and self.log.is_correct(last_diagnosis(self.log.actions[:index]))
             for index, record in enumerate(self.log.actions)
             if record.action.verb == Verb.MITIGATE and record.action.argument == REPAIR
         )

@@ -93,12 +93,12 @@ def _action_events(facts: IncidentFacts, record: ActionRecord) -> Iterator[Event
     if verb == Verb.MITIGATE:
         yield from _change_events(facts, record)
     elif verb == Verb.DIAGNOSE:
-        yield record.at_s, f"Diagnosis ({'correct' if facts.is_correct(record) else 'incorrect'}): {argument}"
+        yield record.at_s, f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
     elif verb == Verb.RESOLVE and facts.is_resolve_accepted(record):
         is_pending = facts.confirmed_s is None or record.at_s < facts.confirmed_s
         yield record.at_s, "Marked as resolved, pending confirmation" if is_pending else "Incident resolved"
     elif verb == Verb.RESOLVE:
-        yield record.at_s, "Attempt to resolve rejected: the service had not recovered"
+        yield record.at_s, "Attempt to resolve rejected: no clean batch showed a recovery"
     elif verb in _ACTION_TEXTS and (verb != Verb.ACKNOWLEDGE or record is facts.first_action(Verb.ACKNOWLEDGE)):
         yield record.at_s, _ACTION_TEXTS[verb].format(argument)
 

@@ -21,6 +21,7 @@ _BY_OUTCOME = {
     ActionOutcome.REPAIRED: Assessment.HELPFUL,
     ActionOutcome.WRONG_REPAIR: Assessment.WRONG_REPAIR,
 }
+_USEFUL = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEATED)  # the changes that can end an incident
 
 
 def is_change(record: ActionRecord) -> bool:
@@ -35,6 +36,27 @@ def assess_changes(log: DrillLog) -> tuple[AssessedChange, ...]:
         for index, record in enumerate(log.actions)
         if is_change(record)
     )
+
+
+def mitigated_at(log: DrillLog) -> float | None:
+    """Return when the change that led to the recovery took effect, or None if the service did not recover.
+
+    That is the last useful change between the start of the last impacted batch and the start of the first clean one.
+    Failing that, it is the first useful change during the clean batch, since a live setting applies immediately.
+    Without either, the start of the clean batch counts.
+    """
+    since_s = recovered_since(log.valid_affected)
+    if since_s is None:
+        return None
+    last_impact_s = max((batch.began_s for batch in log.valid_affected if batch.began_s < since_s), default=0.0)
+    useful = [log.actions[change.action].effective_s for change in assess_changes(log) if change.assessment in _USEFUL]
+    before = [at_s for at_s in useful if last_impact_s <= at_s <= since_s]
+    during = [at_s for at_s in useful if since_s < at_s <= _batch_end_s(log, since_s)]
+    return max(before) if before else min(during, default=since_s)
+
+
+def _batch_end_s(log: DrillLog, began_s: float) -> float:
+    return next(batch.ended_s for batch in log.valid_affected if batch.began_s == began_s)
 
 
 def _assess(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]) -> Assessment:
@@ -120,8 +142,8 @@ def _reduced_impact(log: DrillLog, record: ActionRecord) -> bool:
     before, after = batches
     if before.clean or relative_impact(log, after) > IMPROVED_MAX * relative_impact(log, before):
         return False
-    if after.clean:
-        return not _has_known_fix(log, after.began_s)
+    if after.clean:  # a live fix made during that batch is a better explanation than a change measured to do nothing
+        return not _has_known_fix(log, after.ended_s if _change_of(record) in log.rubric.neutral else after.began_s)
     others = _changes_between(log, before.began_s, after.began_s)
     return not any(_change_of(other) in log.rubric.helpful for other in others)
 
@@ -147,7 +169,7 @@ def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
     since_s = recovered_since(log.valid_affected)
     if since_s is None or change.startswith("restart="):
         return False
-    confirmed_s = next(batch.ended_s for batch in log.valid_affected if batch.began_s == since_s)
+    confirmed_s = _batch_end_s(log, since_s)
     if change not in _changes_in_force(log, confirmed_s) or _has_known_fix(log, confirmed_s):
         return False
     fix_names = {other.partition("=")[0] for fix in log.rubric.fixes for other in fix}

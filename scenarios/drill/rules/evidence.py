@@ -28,10 +28,21 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
     if not pins:
         return 0.0
     if log.is_basic_script:  # it can pin only files
-        return sum(pin.relevant for pin in pins) / len(pins)
+        return min(sum(pin.relevant for pin in pins), LINES_MAX) / len(pins)
     relevant = sum(1.0 if LineId.parse(pin.target) else FILE_WEIGHT for pin in pins if pin.relevant)
     needed = min(LINES_MIN, _relevant_line_count(log) or LINES_MIN)
     return min(relevant, LINES_MAX) / len(pins) * min(1.0, relevant / needed)
+
+
+def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
+    """Return whether the pins point at a relevant log line. A line among many irrelevant pins was found by chance.
+
+    A basic script can pin only files, so it must select a few of them, including a relevant one.
+    """
+    if log.is_basic_script:
+        return any(pin.relevant for pin in pins) and len(pins) < LINES_MAX
+    has_relevant_line = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
+    return has_relevant_line and sum(not pin.relevant for pin in pins) < LINES_MAX
 
 
 def _relevant_line_count(log: DrillLog) -> int:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from scenarios.drill.actions import Verb
-from scenarios.drill.log import DrillLog
+from scenarios.drill.log import DrillLog, is_resolve_accepted
 from scenarios.drill.score import HINT_COST, AssessedChange, Assessment, Deduction, Reason
 
 COSTS = {
@@ -59,12 +59,13 @@ def _diagnosis_penalties(log: DrillLog) -> Iterator[_Penalty]:
 
 
 def _resolve_penalties(log: DrillLog) -> Iterator[_Penalty]:
-    """Penalize each `resolve` that the console rejected: the last completed batch was not clean."""
+    """Penalize each `resolve` that the console rejected, unless the latest batch had no valid result to judge by."""
     for index, record in enumerate(log.actions):
-        if record.action.verb == Verb.RESOLVE:
-            completed = [batch for batch in log.valid_affected if batch.ended_s <= record.at_s]
-            if not completed or not completed[-1].clean:
-                yield index, Reason.PREMATURE_RESOLVE, "resolve before the service had recovered"
+        if record.action.verb != Verb.RESOLVE or is_resolve_accepted(log.valid_affected, record.at_s):
+            continue
+        completed = [batch for batch in log.batches if batch.affected and batch.ended_s <= record.at_s]
+        if not completed or not completed[-1].invalid:
+            yield index, Reason.PREMATURE_RESOLVE, "resolve before the service had recovered"
 
 
 def _hints(log: DrillLog) -> Iterator[_Penalty]:

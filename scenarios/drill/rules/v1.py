@@ -7,8 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.drill.actions import Verb
-from scenarios.drill.log import BatchResult, DrillLog, last_diagnosis, recovered_at, recovered_since, unscored_reason
+from scenarios.drill.actions import LineId, Verb
+from scenarios.drill.log import (
+    BatchResult,
+    DrillLog,
+    current_pins,
+    last_diagnosis,
+    recovered_at,
+    recovered_since,
+    unscored_reason,
+)
 from scenarios.drill.score import (
     ACK_PART,
     DIAGNOSIS_PART,
@@ -48,12 +56,7 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
             times.recover_s, RECOVERY_TARGET_FACTOR * drill.target_recover_s * log.target_multiplier
         ),
         DIAGNOSIS_PART: float(correct),
-        EVIDENCE_PART: float(
-            any(
-                record.action.verb == Verb.PIN and record.action.argument.startswith(evidence_files)
-                for record in log.actions
-            )
-        ),
+        EVIDENCE_PART: float(any(file.startswith(evidence_files) for file in _pinned_files(log))),
         ACK_PART: score_for_time(times.acknowledge_s, drill.target_detect_s * log.target_multiplier),
     }
     parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
@@ -70,6 +73,11 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
         hints=hints,
         diagnosis_id=diagnosis.action.root_cause_id if diagnosis else "",
     )
+
+
+def _pinned_files(log: DrillLog) -> list[str]:
+    """Return the pinned files. A drill that began under these rules and was resumed later can also have line pins."""
+    return [line.file if (line := LineId.parse(target)) else target for target in current_pins(log.actions)]
 
 
 def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:

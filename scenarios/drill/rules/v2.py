@@ -17,8 +17,8 @@ from msgspec.structs import replace
 from scenarios.drill.actions import LineId, Verb
 from scenarios.drill.ground_truth import matches_detail
 from scenarios.drill.log import DrillLog, current_pins, last_action, last_diagnosis, recovered_since, unscored_reason
-from scenarios.drill.rules.assessment import assess_changes, is_change
-from scenarios.drill.rules.evidence import LINES_MAX, LINES_MIN, assess_pins, evidence_share
+from scenarios.drill.rules.assessment import assess_changes, mitigated_at
+from scenarios.drill.rules.evidence import LINES_MAX, LINES_MIN, assess_pins, evidence_share, supports_diagnosis
 from scenarios.drill.rules.impact import (
     late_impact_loss,
     ongoing_impact_loss,
@@ -55,7 +55,7 @@ MAX_POINTS = {
 # A basic script cannot communicate, so those points move to the diagnosis.
 BASIC_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
 DETAIL_POINTS = 10  # of the diagnosis points
-DETAIL_BATCHES_MAX = 3  # the pinned batches whose details are accepted
+UNSUPPORTED_SHARE = 1 / 2  # of the diagnosis points, lost if no evidence supports the right root cause
 SEVERITY_POINTS = 2  # of the communication points
 UPDATE_POINTS = 3
 UNEXPLAINED_SHARE = 2 / 3  # of the impact and recovery points, lost if the fix was not understood
@@ -70,7 +70,7 @@ def score_drill(log: DrillLog) -> Score:
     shortfalls = _rounded(
         *_impact_shortfalls(log),
         *_recovery_shortfalls(log, times),
-        *_diagnosis_shortfalls(log, max_points[DIAGNOSIS_PART]),
+        *_diagnosis_shortfalls(log, max_points[DIAGNOSIS_PART], pins),
         *_evidence_shortfalls(log, pins),
         *_ack_shortfalls(log, times),
         *_communication_shortfalls(log, times),
@@ -112,7 +112,7 @@ def _rounded(*deductions: Deduction) -> list[Deduction]:
 def _incomparable_reason(log: DrillLog) -> str:
     if log.is_basic_script:
         return "the script uses no line pin, detail, severity or status update, so those were not scored"
-    return "the instructor injected a fault" if log.has_injected_fault else ""
+    return "an instructor injected a fault" if log.has_injected_fault else ""
 
 
 # ---- response times
@@ -120,16 +120,6 @@ def _incomparable_reason(log: DrillLog) -> str:
 
 def _action_times(log: DrillLog, verb: Verb) -> list[float]:
     return [record.at_s for record in log.actions if record.action.verb == verb]
-
-
-def mitigated_at(log: DrillLog) -> float | None:
-    """Return the time of the change that led to the final streak of clean batches, or else the streak's start."""
-    since_s = recovered_since(log.valid_affected)
-    if since_s is None:
-        return None
-    last_impact_s = max((batch.began_s for batch in log.valid_affected if batch.began_s < since_s), default=0.0)
-    change_times = (record.effective_s for record in log.actions if is_change(record))
-    return max((at_s for at_s in change_times if last_impact_s <= at_s <= since_s), default=since_s)
 
 
 def _response_times(log: DrillLog) -> ResponseTimes:
@@ -187,11 +177,10 @@ def _recovery_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduct
 
 def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
     """Yield the penalty for a wrong root cause, or for a right one that neither the detail nor a log line supports."""
-    has_evidence = any(pin.relevant and LineId.parse(pin.target) for pin in pins)
     if not _is_root_cause_correct(log):
         missing = "the right root cause"
-    elif _is_detail_correct(log) is False and not has_evidence:
-        missing = "the right detail or a relevant log line"
+    elif _is_detail_correct(log) is False and not supports_diagnosis(log, pins):
+        missing = "the right detail or supporting evidence"
     else:
         return
     lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
@@ -202,8 +191,7 @@ def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[Asse
 
 
 def _is_root_cause_correct(log: DrillLog) -> bool:
-    diagnosis = last_diagnosis(log.actions)
-    return diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
+    return log.is_correct(last_diagnosis(log.actions))
 
 
 def _detail(log: DrillLog) -> str:
@@ -215,15 +203,16 @@ def _correct_details(log: DrillLog) -> tuple[str, ...]:
     """Return the accepted answers to the detail question; none if the drill does not score a detail.
 
     The answer can differ between batches, and all batches together would accept almost any guess. Only these count:
-    the first that has an answer, the latest when the trainee answered, and those of the most recent pins.
+    the first that has an answer, those on screen when the trainee answered, and those of the most recent pins.
     """
     if log.is_basic_script or not log.rubric.detail_question:
         return ()
     batches = [batch for batch in log.batches if batch.affected and batch.truth.details]
     answered_s = max(_action_times(log, Verb.DETAIL), default=0.0)
     latest = [batch for batch in batches if batch.ended_s <= answered_s][-1:]
+    latest += [batch for batch in batches if batch.began_s <= answered_s < batch.ended_s]
     pinned = dict.fromkeys(line.batch for line in map(LineId.parse, reversed(current_pins(log.actions))) if line)
-    numbers = {*(batch.number for batch in (*batches[:1], *latest)), *[*pinned][:DETAIL_BATCHES_MAX]}
+    numbers = {*(batch.number for batch in (*batches[:1], *latest)), *[*pinned][:LINES_MAX]}
     return tuple(
         dict.fromkeys(detail for batch in batches if batch.number in numbers for detail in batch.truth.details)
     )
@@ -231,22 +220,38 @@ def _correct_details(log: DrillLog) -> tuple[str, ...]:
 
 def _is_detail_correct(log: DrillLog) -> bool | None:
     details = _correct_details(log)
-    return matches_detail(_detail(log), details) if details else None
+    return matches_detail(_detail(log), details, log.rubric.detail_question) if details else None
 
 
-def _diagnosis_shortfalls(log: DrillLog, points: int) -> Iterator[Deduction]:
-    """Yield the loss for a missing or wrong root cause, or else for a missing or wrong detail."""
+def _diagnosis_shortfalls(log: DrillLog, points: float, pins: Sequence[AssessedPin]) -> Iterator[Deduction]:
+    """Yield the loss for a missing or wrong root cause, or else the losses for its detail and its evidence."""
     if last_diagnosis(log.actions) is None:
         yield Deduction(Reason.NO_DIAGNOSIS, points, "no diagnosis", DIAGNOSIS_PART)
-    elif not _is_root_cause_correct(log):
-        yield Deduction(
-            Reason.WRONG_DIAGNOSIS, points, "wrong root cause", DIAGNOSIS_PART, _last_index(log, Verb.DIAGNOSE)
-        )
-    elif _is_detail_correct(log) is False and not _detail(log):
-        yield Deduction(Reason.NO_DETAIL, DETAIL_POINTS, "no answer to the detail question", DIAGNOSIS_PART)
-    elif _is_detail_correct(log) is False:
-        text = f"wrong detail: {_detail(log)}"
-        yield Deduction(Reason.WRONG_DETAIL, DETAIL_POINTS, text, DIAGNOSIS_PART, _last_index(log, Verb.DETAIL))
+        return
+    index = _last_index(log, Verb.DIAGNOSE)
+    if not _is_root_cause_correct(log):
+        yield Deduction(Reason.WRONG_DIAGNOSIS, points, "wrong root cause", DIAGNOSIS_PART, index)
+        return
+    if _is_detail_correct(log) is False:
+        points -= DETAIL_POINTS
+        yield _detail_shortfall(log)
+    if not supports_diagnosis(log, pins):
+        is_buried = any(pin.relevant and (log.is_basic_script or LineId.parse(pin.target)) for pin in pins)
+        flaw = "its evidence is buried among other pins" if is_buried else "no relevant log line is pinned"
+        text = f"right root cause, but {flaw}"
+        yield Deduction(Reason.UNSUPPORTED_DIAGNOSIS, UNSUPPORTED_SHARE * points, text, DIAGNOSIS_PART, index)
+
+
+def _detail_shortfall(log: DrillLog) -> Deduction:
+    answer = _detail(log)
+    if not answer:
+        return Deduction(Reason.NO_DETAIL, DETAIL_POINTS, "no answer to the detail question", DIAGNOSIS_PART)
+    question = log.rubric.detail_question
+    fitting = next((batch for batch in log.batches if matches_detail(answer, batch.truth.details, question)), None)
+    text = f"wrong detail: {answer}"
+    if fitting is not None:
+        text = f"detail not accepted: {answer} fits batch {fitting.number}, but no recent pin is from that batch"
+    return Deduction(Reason.WRONG_DETAIL, DETAIL_POINTS, text, DIAGNOSIS_PART, _last_index(log, Verb.DETAIL))
 
 
 def _last_index(log: DrillLog, verb: Verb) -> int:
@@ -259,8 +264,8 @@ def _evidence_shortfalls(log: DrillLog, pins: Sequence[AssessedPin]) -> Iterator
         yield Deduction(Reason.NO_EVIDENCE, lost, "no evidence pinned", EVIDENCE_PART)
         return
     text = f"relevant pins: {sum(pin.relevant for pin in pins)} of {len(pins)}"
-    if not log.is_basic_script:
-        text += f" (target: {LINES_MIN} to {LINES_MAX} log lines, all relevant)"
+    target = f"at most {LINES_MAX} files" if log.is_basic_script else f"{LINES_MIN} to {LINES_MAX} log lines"
+    text += f" (target: {target}, all relevant)"
     yield Deduction(Reason.WEAK_EVIDENCE, lost, text, EVIDENCE_PART)
 
 

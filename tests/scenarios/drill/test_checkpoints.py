@@ -17,6 +17,8 @@ from scenarios.drill.actions import DrillAction
 from scenarios.drill.checkpoints import checkpointing, claim_checkpoint
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired, list_resumable, load_all
+from scenarios.drill.log import Rubric
+from scenarios.drill.results import read_results
 from scenarios.drill.scoring import ActionRecord, BatchResult
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
@@ -50,6 +52,22 @@ def lost(folder: Path, shift: FakeSession) -> None:
     shift.monitor.baselines = {"SlowAnswers": 0.2}
     with pytest.raises(asyncio.CancelledError), checkpointing(folder, shift, CARD, blind=True):
         raise asyncio.CancelledError
+
+
+def test_directory_of_results_does_not_reveal_a_resumable_drill(tmp_path: Path) -> None:
+    lost(tmp_path, interactive_session())
+    with pytest.raises(UsageError, match="no saved drills"):
+        read_results([str(tmp_path)])
+
+
+def test_resumed_drill_of_rules_1_asks_for_no_detail(tmp_path: Path) -> None:
+    lost(tmp_path, interactive_session())
+    claimed = claim_checkpoint(tmp_path, 7)
+    assert claimed is not None
+    session = interactive_session()
+    assert session.detail_question
+    session.resume(replace(claimed, log=replace(claimed.log, rules=1, rubric=Rubric())))
+    assert (session.log().rules, session.detail_question) == (1, "")
 
 
 def test_only_one_terminal_can_resume(tmp_path: Path) -> None:

@@ -299,3 +299,27 @@ def test_simulated_drill_has_consistent_action_items_and_times(strategy: str, sl
     recover_s = None if mitigated_s is None else round(log.elapsed_s(log.alerts[0].at_s, mitigated_s), 1)
     assert recover_s == drill.score.times.recover_s
     assert ("not reached" in dict(rows(sections(drill)["Response times"]))["Time to mitigate"]) != drill.score.recovered
+
+
+def test_impact_is_unknown_if_only_the_runs_without_a_result_could_have_had_any() -> None:
+    drill = build_drill("..!✓✓✓", *GOOD_RESPONSE)
+    assert "**Status:** impact unknown" in sections(drill)[""]
+    assert "Total: unknown" in sections(drill)["Impact"]
+    assert "remediate" in {item.kind for item in follow_ups(drill)}
+
+
+def test_another_fix_does_not_complete_an_item_that_has_a_different_purpose() -> None:
+    changes = [(5, Verb.MITIGATE, setting) for setting in ("precision=14", "seed=common", "merge=fold")]
+    items = follow_ups(build_drill("..✖✓✓", *changes, slug="hll-bad-merge"))
+    assert [item.done for item in items if "merge=checked" in item.settings] == [False]
+
+
+def test_live_fix_during_the_first_clean_batch_is_credited_to_the_responder() -> None:
+    drill = build_drill("..✖✓✓", (19, Verb.MITIGATE, "fencing=on"))
+    assert "mitigated 19 s after the page" in sections(drill)["Summary"]
+
+
+def test_detail_that_differs_between_batches_is_stated_for_one_batch() -> None:
+    drill = build_drill("..✖✖✓✓", *GOOD_RESPONSE)
+    batches = [replace(one, truth=replace(one.truth, details=(f"w{one.number}",))) for one in drill.log.batches]
+    assert "Answer for batch 3: w3." in sections(with_log(drill, batches=tuple(batches)))["Root cause"]

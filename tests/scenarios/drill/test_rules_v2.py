@@ -12,6 +12,7 @@ from scenarios.drill.factory import plan_drill
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, Pause
 from scenarios.drill.rubric import build_rubric
+from scenarios.drill.rules import v1
 from scenarios.drill.rules.v2 import score_drill
 from scenarios.drill.score import Assessment, Reason
 from scenarios.records.outcome import AlertFired
@@ -173,6 +174,7 @@ def test_recorded_outcome_decides_the_cost(outcome: ActionOutcome, expected: dic
     ("extra", "correct"),
     [
         ("at 100 detail order-7", True),
+        ("at 100 detail order-8", True),  # the running batch
         ("at 100 detail order-5", False),
         ("at 99 pin 5:ledger/payd:1; at 100 detail order-5", True),
     ],
@@ -208,3 +210,71 @@ def test_basic_script_can_score_100_but_is_not_comparable() -> None:
 def test_right_root_cause_without_detail_or_evidence_counts_as_a_guess(support: str, is_guess: bool) -> None:
     log = build_log(FIXED_IN_TIME, f"{support}; at 100 diagnose expired_lock; at 120 mitigate fencing on")
     assert (Reason.UNEXPLAINED_FIX in losses(log)) is is_guess
+
+
+def pin_lines(*numbers: int) -> str:
+    return "; ".join(f"at 90 pin 3:ledger/payd:{number}" for number in numbers)
+
+
+@pytest.mark.parametrize(
+    ("pins", "lost"),
+    [
+        ("", 15),
+        ("at 90 pin ledger/payd", 15),
+        (pin_lines(99), 15),
+        (pin_lines(1, *range(95, 100)), 15),
+        (pin_lines(1, *range(96, 100)), None),
+        (pin_lines(*range(1, 11)), None),
+    ],
+)
+def test_diagnosis_earns_half_without_supporting_evidence(pins: str, lost: float | None) -> None:
+    log = build_log(FIXED_IN_TIME, f"{pins}; at 100 diagnose expired_lock; at 100 detail order-3")
+    assert losses(log).get(Reason.UNSUPPORTED_DIAGNOSIS) == lost
+
+
+def test_basic_script_that_pins_every_file_does_not_support_its_diagnosis() -> None:
+    pins = "; ".join(f"at 2 pin {file}" for file in ("ledger/payd", "trace/w1", "trace/w2", "history/w1", "history/w2"))
+    log = replace(build_log("x..", f"{pins}; at 3 diagnose expired_lock"), is_basic_script=True)
+    assert losses(log)[Reason.UNSUPPORTED_DIAGNOSIS] == 17.5
+
+
+@pytest.mark.parametrize(
+    ("script", "recover_s"),
+    [
+        ("at 17 mitigate fencing on", 17),  # a live setting, 2 s into the first clean batch
+        ("at 5 mitigate ttl_ms 2000; at 17 mitigate fencing on", 17),
+        ("at 5 mitigate fencing on; at 10 restart payd", 5),
+    ],
+)
+def test_time_to_mitigate_is_that_of_the_change_that_helped(script: str, recover_s: float) -> None:
+    assert score_drill(build_log("x..", script)).times.recover_s == recover_s
+
+
+def test_detail_of_another_batch_is_not_called_wrong() -> None:
+    (deduction,) = score_drill(build_log(FIXED_IN_TIME, f"{GOOD}; at 100 detail order-5")).deductions
+    assert (deduction.code, "fits batch 5" in deduction.text) == (Reason.WRONG_DETAIL, True)
+
+
+def test_setting_that_an_action_item_recommends_is_not_needless() -> None:
+    spec = load_incident("hll-bad-merge").spec
+    assert "merge=checked" in build_rubric(spec, 2, load_shipped(spec.slug)).helpful
+
+
+def test_line_pin_counts_in_a_resumed_drill_of_rules_1() -> None:
+    log = build_log(FIXED_IN_TIME, GOOD)
+    batches = tuple(replace(batch, evidence_files=("ledger/payd",)) for batch in log.batches)
+    assert v1.score_drill(replace(log, rules=1, batches=batches), SPEC.drill).parts["evidence"] == 10
+
+
+@pytest.mark.parametrize("overloaded", [False, True])
+def test_host_is_blamed_for_an_unscored_drill_only_if_it_was_overloaded(overloaded: bool) -> None:
+    log = build_log("xx", "")
+    batches = tuple(replace(batch, verdict="ERROR", host_overloaded=overloaded) for batch in log.batches)
+    reason = score_drill(replace(log, batches=batches)).unscored_reason
+    assert ("4 of 4" in reason, "overloaded" in reason) == (True, overloaded)
+
+
+def test_resolve_that_an_overloaded_host_prevented_is_not_premature() -> None:
+    log = build_log("x" * 7 + "....", f"{GOOD}; at 152 resolve")
+    overloaded = tuple(replace(batch, host_overloaded=batch.number == 10) for batch in log.batches)
+    assert losses(replace(log, batches=overloaded)) == {}

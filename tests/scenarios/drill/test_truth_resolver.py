@@ -212,6 +212,18 @@ def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
         ("db2 to db1", ["db1 | db2"], True),
         ("IP 198.18.4.1", ["198.18.4.1"], True),
         ("the relay", ["relay"], True),
+        ("w1 sent them after its pause", ["w1"], True),
+        ("w1 (paused for 2.5 s in batch 4)", ["w1"], True),
+        ("worker 1", ["w1"], True),
+        ("kv 4", ["kv4", "n4"], True),
+        ("nodes n1, n2 and n3", ["n1 n2 n3"], True),
+        ("I think it's mallory", ["mallory"], True),
+        ("worker 2", ["w1"], False),
+        ("n2 is not responding", ["n2"], True),
+        ("w1 or w2", ["w1"], False),
+        ("not w1", ["w1"], False),
+        ("alice, mallory", ["mallory"], False),
+        ("order 1003 and 1004", ["order-1003"], False),
         ("198.18.1.4", ["198.18.4.1"], False),
         ("w1 w2", ["w1"], False),
         ("w11", ["w1"], False),
@@ -224,3 +236,8 @@ def test_faults_are_described_in_order_with_repeats_merged(tmp_path):
 )
 def test_detail_matching(answer, details, expected):
     assert matches_detail(answer, details) is expected
+
+
+def test_answer_may_repeat_the_words_of_the_question():
+    assert matches_detail("the reports pool was exhausted", ["reports"], "Which pool was exhausted?")
+    assert not matches_detail("the reports pool was exhausted", ["reports"])

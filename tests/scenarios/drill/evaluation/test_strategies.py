@@ -6,26 +6,30 @@ from statistics import fmean
 
 import pytest
 from click.testing import CliRunner
+from msgspec.structs import replace
 
 from scenarios.drill.actions import is_basic_script, parse_drill_script
 from scenarios.drill.factory import load_drill_spec, plan_drill
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.plan import LEVELS
 from scenarios.drill.scoring import score_drill
+from scenarios.drill.selection import SEEDED_SLUGS
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.evaluation.__main__ import main
 from tests.scenarios.drill.evaluation.simulation import simulate
 from tests.scenarios.drill.evaluation.strategies import BLIND_STRATEGIES, everything_on, investigation, top_down
-from tests.scenarios.drill.evaluation.table import score_strategy, simulated_total
+from tests.scenarios.drill.evaluation.table import LAB_SEEDS, score_strategy, simulated_total
 
 
-# A guess is right once in eight drills, so the mean over a single seed varies by several points.
-@pytest.mark.parametrize("seed_count", exhaustive_except([4, 16], [4]))
+@pytest.mark.parametrize("seed", exhaustive_except(list(range(1, 17)), [1, 4]))
 @pytest.mark.parametrize("name", BLIND_STRATEGIES)
-def test_blind_strategy_averages_at_most_40(name: str, seed_count: int) -> None:
-    scores = score_strategy(BLIND_STRATEGIES[name], range(1, seed_count + 1))
-    assert len(scores) == 34
-    assert fmean(map(fmean, scores.values())) <= 40
+def test_blind_strategy_averages_at_most_40_with_each_seed(name: str, seed: int) -> None:
+    drills = [*((slug, seed) for slug in SEEDED_SLUGS), *((LAB, lab_seed) for lab_seed in LAB_SEEDS)]
+    trainees = [simulate(BLIND_STRATEGIES[name], slug, drill_seed) for slug, drill_seed in drills]
+    assert len(trainees) == 34
+    for is_basic in (False, True):
+        totals = [score_drill(replace(one.log(), is_basic_script=is_basic), one.spec.drill).total for one in trainees]
+        assert fmean(totals) <= 40
 
 
 def test_two_minute_investigation_scores_at_least_90_in_every_drill() -> None:
