@@ -268,6 +268,8 @@ def _select_choice(rest: str, choices: Sequence[Choice], former: Sequence[Choice
             return matches[0]
     count = len(by_text or by_former_text)
     found = f"matches {count} root causes" if count else "matches no root cause"
+    if scripted and not count:  # the console shows no ids, and an id could hint at the answer
+        found += did_you_mean(phrase, [choice.id for choice in choices])
     options = "; ".join(choice.text for choice in choices)
     raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
 

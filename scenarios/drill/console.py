@@ -102,10 +102,8 @@ class Console:
     def _find_pin_target(self, argument: str) -> tuple[str, str]:
         """Return the line id or file that `pin` names, and the text of the line. Raise `UsageError` if absent."""
         if line_id := LineId.parse(argument):
-            for _, lines in self._lines_by_batch(line_id.batch):
-                for line in lines:
-                    if (line.file, line.number) == (line_id.file, line_id.number):
-                        return argument, line.text
+            if line := self._find_line(line_id):
+                return argument, line.text
             raise UsageError(f"pin: there is no log line {argument}; expected BATCH:FILE:LINE as shown in the log")
         file, _, phrase = argument.partition(" ")
         self._check_log_file(file)
@@ -113,9 +111,13 @@ class Console:
             return file, ""
         for number, lines in self._lines_by_batch():
             for line in reversed(lines):
-                if line.file == file and phrase.lower() in line.text.lower():
+                if line.file == file and line.mentions(phrase):
                     return str(LineId(number, file, line.number)), line.text
         raise UsageError(f"pin: no line of {file} contains {phrase!r}; try a shorter phrase")
+
+    def _find_line(self, line_id: LineId) -> ObservedLine | None:
+        lines = (line for _, batch_lines in self._lines_by_batch(line_id.batch) for line in batch_lines)
+        return next((line for line in lines if (line.file, line.number) == (line_id.file, line_id.number)), None)
 
     def _lines_by_batch(self, only: int | None = None) -> Iterator[tuple[int, Sequence[ObservedLine]]]:
         """Yield the number and log lines of each batch, newest first, or `only` of the batch with that number."""
@@ -134,7 +136,11 @@ class Console:
         file, _, phrase = argument.partition(" ")
         for target, record in reversed(pins.items()):
             line_id = LineId.parse(target)
-            if line_id is not None and line_id.file == file and phrase.lower() in record.result.lower():
+            if line_id is None or line_id.file != file:
+                continue
+            if phrase.lower() in record.result.lower() or (
+                (line := self._find_line(line_id)) and line.mentions(phrase)
+            ):
                 return target
         raise UsageError(f"unpin: {argument!r} is not pinned; pinned: {', '.join(pins) or 'nothing'}")
 

@@ -28,7 +28,8 @@ class ObservedLine(msgspec.Struct, frozen=True):
         number: The 1-based position of the line in its file.
         service: The component that the process is an instance of; "" if the spec names none.
         request_id: The request that the line belongs to, the same in the client's and the server's log; "" if none.
-        kind: In a lab drill, the kind of event (such as "SUSPECT"), "status", or the name of a sampled metric.
+        kind: The stored name of the event, such as "lock.lost". In a lab drill, the kind of event (such as
+            "SUSPECT"), "status", or the name of a sampled metric.
         value: The value of that metric.
     """
 
@@ -59,9 +60,13 @@ class ObservedLine(msgspec.Struct, frozen=True):
         return f"{self.text} req={self.request_id}" if self.request_id else self.text
 
     def contains(self, phrase: str) -> bool:
-        """Return whether a lowercase phrase occurs in the line as displayed, or in `PROCESS TEXT`, an event's name."""
+        """Return whether a lowercase phrase occurs in the line as displayed, in `PROCESS TEXT`, or in its `kind`."""
         message = self.message
-        return phrase in f"{self.level} {self.origin} {message}\n{self.process} {message}".lower()
+        return phrase in f"{self.level} {self.origin} {message}\n{self.process} {message}\n{self.kind}".lower()
+
+    def mentions(self, phrase: str) -> bool:
+        """Return whether a phrase occurs in the message or the `kind`, ignoring case, the level and the origin."""
+        return phrase.lower() in f"{self.message}\n{self.kind}".lower()
 
 
 class LogEntry(msgspec.Struct, frozen=True):

@@ -113,6 +113,7 @@ class RunObserver:
                 level="DEBUG" if is_periodic else classify_record(record),
                 service=self._services.get(record.process, ""),
                 request_id=_request_id(record),
+                kind=record.kind,
             )
         )
         self._meter.add(record)

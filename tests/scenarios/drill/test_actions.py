@@ -79,3 +79,11 @@ def test_all_invalid_lines_are_reported_together() -> None:
         )
     places = ["cure.txt:2:4", "cure.txt:4:7", "cure.txt:5:6", "cure.txt:6:10", "cure.txt:7:5"]
     assert [line.split(": ")[0] for line in str(refused.value).splitlines()] == places
+
+
+@pytest.mark.parametrize("scripted", [True, False])
+def test_only_a_script_gets_a_suggestion_for_a_misspelled_root_cause_id(scripted: bool) -> None:
+    choices = (Choice("leak_on_error", "Connections are not released"), *ANSWERS)
+    with pytest.raises(UsageError) as error:
+        parse_action("diagnose leak-on-error", CARD, choices, scripted=scripted)
+    assert ("leak_on_error" in str(error.value)) is scripted

@@ -224,3 +224,15 @@ def test_no_setting_reveals_the_fault(card: IncidentSpec) -> None:
     """The trainee sees every setting, except those marked `staged`, which shape the fault."""
     told = "\n".join(prompt_after(spec=card)[0].execute("settings"))
     assert not _TROUBLE.findall(told), told
+
+
+def test_phrase_matches_the_stored_name_of_an_event(tmp_path: Path) -> None:
+    root = run_dir(tmp_path / "run", CARD.slug, "broken", {}, [], trace_payd=[{"event": "tax.timeout", "mono_ns": S}])
+    batch = observe_run(root, CARD)
+    for query in ("log payd tax.timeout", "find TAX.timeout"):
+        assert any("tax timeout" in line for line in look(query, batch))
+    prompt, session = prompt_after(batch)
+    prompt.execute("pin trace/payd tax.timeout")
+    assert session.pins == {"1:trace/payd:1": "tax timeout"}
+    prompt.execute("unpin trace/payd tax.timeout")
+    assert session.pins == {}

@@ -184,11 +184,11 @@ def test_weak_areas_are_per_person_and_for_the_team(capsys: Capture) -> None:
     (comparison,) = json.loads(output_of(capsys, *files, "--json"))["comparisons"]
     ann, ben = comparison["people"]
     assert (ann["mean_score"], ann["weak_parts"], ann["deductions"], ann["weak_families"]) == (100, {}, [], {})
-    assert (ben["name"], ben["drills"], ben["mean_score"], ben["mitigate_s"]) == ("Ben", 3, round(170 / 3, 1), 25)
+    assert (ben["name"], ben["drills"], ben["mean_score"], ben["mitigate_s"]) == ("Ben", 3, round(140 / 3, 1), 25)
     assert next(iter(ben["weak_parts"].items())) == ("evidence", 0)
     assert ben["deductions"][0] == {"code": "no_evidence", "drills": 3, "points": 45}
     assert ben["weak_families"] == {unrecovered.spec.scenario.family: 0}
-    assert comparison["team"]["weak_parts"] == {"evidence": 25}
+    assert comparison["team"]["weak_parts"] == {"evidence": 25, "diagnosis": 50}
     text = output_of(capsys, *files)
     assert "no evidence (3 of 4 drills)" in text
     assert "different incidents" in text
@@ -202,7 +202,7 @@ def test_incomparable_scores_are_left_out_of_averages_with_a_note(capsys: Captur
     comparisons = json.loads(output_of(capsys, *files, "--json"))["comparisons"]
     assert [(item["rules"], item["team"]["drills"]) for item in comparisons] == [(2, 1), (1, 1)]
     text = " ".join(output_of(capsys, *files).split())
-    assert text.count("85*") == 2
+    assert text.count("70*") == 2
     assert all(note in text for note in ("different scoring rules", "injected a fault", "was interrupted"))
 
 
@@ -211,10 +211,10 @@ def test_csv_has_rows_for_drills_people_and_the_team(capsys: Capture) -> None:
     rows = list(csv.DictReader(io.StringIO(output_of(capsys, *files, "--csv"))))
     assert [(row["row"], row["name"], float(row["score"]), row["weak_parts"]) for row in rows] == [
         ("drill", 'Lee, "Ann"', 100, ""),
-        ("drill", "Ben", 85, ""),
+        ("drill", "Ben", 70, ""),
         ("person", 'Lee, "Ann"', 100, ""),
-        ("person", "Ben", 85, "evidence 0%"),
-        ("team", "", 92.5, "evidence 50%"),
+        ("person", "Ben", 70, "evidence 0%, diagnosis 50%"),
+        ("team", "", 85, "evidence 50%"),
     ]
 
 
