@@ -61,6 +61,8 @@ class Clients:
     Attributes:
         ready: The nodes that accept requests. A request to another node fails without being sent.
         unsolicited: For each node, its responses that matched no request.
+        silent_since_us: For each node, the lab time of the first request since its last output. The caller removes
+            the entry when the node writes a line.
     """
 
     def __init__(self, workload: Workload, network: Network, clock: Clock, outbox: Outbox) -> None:
@@ -75,6 +77,7 @@ class Clients:
         self._recorded_us: Micros = 0
         self.ready: set[NodeId] = set()
         self.unsolicited: dict[str, int] = {}
+        self.silent_since_us: dict[NodeId, Micros] = {}
         self.late = 0
         self.timeouts = 0
 
@@ -111,6 +114,7 @@ class Clients:
             name = f"c{client.process}"
             self._last_msg_ids[client.process] += 1
             self._pending[name] = request
+            self.silent_since_us.setdefault(client.node, request.sent_us)
             line = build_line(name, client.node, {**operation.request, "msg_id": self._last_msg_ids[client.process]})
             self._network.send(parse_line(self._network.next_id(), name, line))
 
@@ -201,6 +205,8 @@ class Clients:
 
     def _complete(self, request: _Request, outcome: str, value: Any = None, error: str = "") -> None:
         self._record(request, outcome, value if outcome == "ok" else request.operation.value, error)
+        if outcome == "fail":
+            self._workload.handle_failure(request.operation)
         if request.on_done is not None:
             if outcome == "info":
                 request.client.process = self._new_process()

@@ -25,6 +25,7 @@ from cluster.maelstrom.clients import SETUP_CLIENT, Clients
 from cluster.maelstrom.control import Response, RouterSpec, RunCommand, Severity
 from cluster.maelstrom.errors import ErrorCode, error_body
 from cluster.maelstrom.generator import FinalReads, Generator
+from cluster.maelstrom.hangs import HangDetector
 from cluster.maelstrom.initialization import Initializer, PipeState
 from cluster.maelstrom.interception import Interceptor
 from cluster.maelstrom.leader import LeaderTracker
@@ -62,6 +63,7 @@ class Engine:
         """`create_rng` returns an independent random stream for each name."""
         options = spec.own
         self._nodes = frozenset(spec.nodes)
+        self._latency_us = options.latency_us
         self._clock = clock
         self._rng = create_rng("commands")
         self.outbox = Outbox(clock)
@@ -90,6 +92,7 @@ class Engine:
         )
         self._interceptor = Interceptor(self.network, clock, self.outbox)
         self._leaders = LeaderTracker(len(spec.nodes), options.leader_type, options.leader_field, clock, self.outbox)
+        self._hangs = HangDetector(spec.nodes, self._clients, clock, self.outbox)
         self._sampler = TrafficSampler(self.network)
         self._finish_request: int | None = None
         self._final_reads: FinalReads | None = None
@@ -107,34 +110,46 @@ class Engine:
         self.network.set_up(node, False)
         self._clients.ready.discard(node)
         self._leaders.forget(node)
+        self._hangs.closed_us[node] = self._clock.lab_us
 
     def forget_process(self, node: NodeId) -> None:
         self._initializer.end(node)
+        self._hangs.closed_us.pop(node, None)
 
     def receive(self, node: NodeId, lines: list[bytes | None]) -> None:
         """Route the lines that a node wrote. None stands for a line that was too long."""
         network = self.network
+        handshake = self._initializer.handshakes.get(node)
+        if lines:
+            self._clients.silent_since_us.pop(node, None)
         for line in lines:
             if line is None:
-                text = f"{node}: discarded a line of more than {LINE_BYTES_MAX >> 20} MiB on stdout; send less at once"
-                self.outbox.report_problem(node, "length", text)
+                text = f"discarded a line of more than {LINE_BYTES_MAX >> 20} MiB on stdout; send less at once"
+                self._reject_line(node, "length", text)
                 continue
-            if node in self._initializer.handshakes:
-                self._initializer.handshakes[node].last_output = line
+            if handshake is not None:
+                handshake.last_output = line
             try:
                 message = parse_line(network.next_id(), node, line)
             except InvalidMessage as error:
                 if line.strip():
-                    self.outbox.report_problem(node, "syntax", f"{node}: {error}")
+                    self._reject_line(node, "syntax", str(error))
                 continue
             if message.dest in self._destinations:
                 if message.type in self._leaders.types and message.dest in self._nodes:
                     self._leaders.observe(message)
                 network.send(message)
+            elif handshake is not None and message.dest == SETUP_CLIENT:
+                network.send_immediately(message)  # a `hold` rule must not make the handshake time out
             elif self._clients.exists(message.dest):
                 network.send(message)
             else:
                 self._reject_destination(message)
+
+    def _reject_line(self, node: NodeId, code: str, text: str) -> None:
+        self.outbox.report_problem(node, code, f"{node}: {text}")
+        if (handshake := self._initializer.handshakes.get(node)) is not None:
+            handshake.first_error = handshake.first_error or text
 
     def _reject_destination(self, message: Message) -> None:
         node = message.sender
@@ -197,14 +212,18 @@ class Engine:
         self._clients.expire()
         self._initializer.expire(self.paused, inspect)
         self._leaders.expire()
+        is_intercepting = self.network.is_frozen or bool(self.network.held)
+        self._hangs.check(self._nodes if is_intercepting else self.paused, inspect)
         self._report_congestion()
         self.outbox.release_problems()
         for event in self.network.log.take():
             self.outbox.emit(event)
         if self._finish_request is not None and self._final_reads is None and self._generator.is_idle:
             self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
-            nodes = sorted_by_number(self._clients.ready)
-            self._final_reads = FinalReads(self._workload, self._clients, nodes, self._clock, self._end_final_reads)
+            nodes = sorted_by_number(self._nodes)
+            self._final_reads = FinalReads(
+                self._workload, self._clients, nodes, self._latency_us, self._clock, self._end_final_reads
+            )
 
     def _report_congestion(self) -> None:
         for node, inbox in self.network.throttled.items():
@@ -249,6 +268,7 @@ class Engine:
             case own.Finish():
                 self._generator.set_rate(0)
                 self._interceptor.clear()
+                self.network.end_delays()
                 self._finish_request = number
             case model.Put() | model.Get():
                 self._run_operation(number, command)

@@ -13,8 +13,8 @@ from cluster.maelstrom.workloads.base import Client, Operation, Workload
 
 CONVERGENCE_US: Final[Micros] = 10 * SECOND
 _ROUND_INTERVAL_US: Micros = 250 * MS
-# A round that never ends, such as polls of a log that keeps growing, is cut off after this long.
-_FINAL_READS_MAX_US: Micros = 6 * CONVERGENCE_US
+# A round that never ends, such as polls of a log that keeps growing, is cut off this long after the deadline.
+_OVERTIME_US: Micros = 5 * CONVERGENCE_US
 # Operations that were due longer ago than this are skipped, so that a stall is not followed by a burst.
 _BACKLOG_US: Micros = 20 * MS
 
@@ -59,17 +59,28 @@ class Generator:
 
 
 class FinalReads:
-    """Repeats rounds of final reads on the given nodes until they converge or `CONVERGENCE_US` has passed."""
+    """Repeats rounds of final reads until the running nodes converge, or a round has begun after the deadline.
+
+    The nodes have `CONVERGENCE_US`, plus the time in which a message can pass through all of them. Reads of a node
+    that is down fail, so that the checker does not assume that it has converged.
+    """
 
     def __init__(
-        self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], clock: Clock, on_done: Callable[[], None]
+        self,
+        workload: Workload,
+        clients: Clients,
+        nodes: Sequence[NodeId],
+        latency_us: Micros,
+        clock: Clock,
+        on_done: Callable[[], None],
     ) -> None:
         self._workload = workload
         self._clients = clients
         self._clock = clock
         self._on_done = on_done
         self._readers = [clients.create(node) for node in nodes]
-        self._began_us = clock.lab_us
+        self._deadline_us = clock.lab_us + CONVERGENCE_US + len(nodes) * latency_us
+        self._is_last_round = False
         self._round_due_us: Micros | None = clock.lab_us  # None during a round
         self._rounds: dict[Client, Iterator[Operation]] = {}
         self._waiting: list[Client] = []  # the readers that can start their next operation
@@ -86,6 +97,7 @@ class FinalReads:
             if now_us < self._round_due_us:
                 return
             self._round_due_us = None
+            self._is_last_round = now_us >= self._deadline_us
             self._rounds = {reader: self._workload.final_operations(reader) for reader in self._readers}
             self._waiting = list(self._readers)
             self._succeeded = []
@@ -93,7 +105,7 @@ class FinalReads:
             self._continue_round(self._waiting.pop())
         if self._rounds:
             return
-        if self._has_converged() or now_us - self._began_us >= CONVERGENCE_US:
+        if self._is_last_round or self._has_converged():
             self._on_done()
         else:
             self._round_due_us = now_us + _ROUND_INTERVAL_US
@@ -102,7 +114,7 @@ class FinalReads:
         operation = next(self._rounds[reader], None)
         if operation is None:
             self._succeeded.append(reader.node)
-        if operation is None or self._clock.lab_us - self._began_us > _FINAL_READS_MAX_US:
+        if operation is None or self._clock.lab_us > self._deadline_us + _OVERTIME_US:
             del self._rounds[reader]
         else:
             self._clients.invoke(reader, operation, partial(self._handle_result, reader), is_final=True)
@@ -114,7 +126,8 @@ class FinalReads:
             del self._rounds[reader]
 
     def _has_converged(self) -> bool:
-        if not self._readers:
+        running = self._clients.ready
+        if not running:
             return True
-        needed = len(self._readers) if self._workload.reads_every_node else 1
-        return len(self._succeeded) >= needed and self._workload.has_converged(self._succeeded)
+        has_enough_reads = running <= set(self._succeeded) if self._workload.reads_every_node else bool(self._succeeded)
+        return has_enough_reads and self._workload.has_converged(self._succeeded)

@@ -23,6 +23,7 @@ class _Handshake:
     msg_id: int = 0
     sent_us: Micros = 0
     last_output: bytes = b""
+    first_error: str = ""  # the first malformed output, which is often the intended response
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +31,7 @@ class PipeState:
     """What the router knows about a silent node: its unread input, and output that lacks a newline."""
 
     unread_lines: int = 0
+    unread_age_us: Micros = 0
     partial_output: bytes = b""
     is_closed: bool = False
 
@@ -89,6 +91,9 @@ class Initializer:
         node = message.sender
         handshake = self.handshakes.get(node)
         number = message.header.in_reply_to
+        is_old_response = type(number) is int and (handshake is None or number != handshake.msg_id)
+        if is_old_response and self._network.has_duplicated:
+            return  # the network may have repeated the request
         if handshake is None:
             raise InvalidMessage(
                 f"unexpected {message.type or 'message'} for {SETUP_CLIENT}, which has no request pending"
@@ -127,6 +132,8 @@ class Initializer:
     def _explain_timeout(self, node: NodeId, handshake: _Handshake, pipes: PipeState) -> str:
         request = handshake.request_type
         duration = f"{self._timeout_us / SECOND:g} s"
+        if handshake.first_error:
+            return f"{node} sent no {request}_ok within {duration}: {handshake.first_error}"
         if pipes.is_closed:
             return f"{node} closed its stdout without responding to {request}"
         if pipes.partial_output:

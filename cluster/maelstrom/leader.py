@@ -68,6 +68,8 @@ class LeaderTracker:
         return {node: claim.term for node, claim in claims if claim.is_established and node != self.leader}
 
     def observe(self, message: Message) -> None:
+        if message.header.in_reply_to is not None:
+            return  # a follower's response may have the same type as the request
         term = self._read_term(message)
         claim = self._claims.get(message.sender)
         if claim is None or claim.term != term:
@@ -90,7 +92,7 @@ class LeaderTracker:
     def _establish(self, node: NodeId, term: int, why: str) -> None:
         if term < self._term:
             return
-        # Of two nodes, a follower that responds with the same type would look like a second leader.
+        # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
         if term and term == self._term and node != self._leader_of_term and self._nodes > 2:
             text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
             self._outbox.report_problem(node, "two-leaders", text, Severity.TWO_LEADERS)

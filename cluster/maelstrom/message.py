@@ -5,6 +5,7 @@ Invariant: a node's line is delivered byte for byte. Routing reads only `src`, `
 
 from __future__ import annotations
 
+import codecs
 from typing import Any, Final
 
 import msgspec
@@ -90,10 +91,14 @@ def parse_line(number: int, sender: str, line: bytes) -> Message:
 
 def _parse_unusual_line(line: bytes) -> Envelope:
     """Accept a message whose body is not an object, or explain what is wrong with the line."""
+    if line.startswith(codecs.BOM_UTF8):
+        raise InvalidMessage("byte order mark (BOM) on stdout; write UTF-8 without one")
+    if line.removeprefix(codecs.BOM_UTF16_LE).removeprefix(codecs.BOM_UTF16_BE).startswith((b"{\0", b"\0{")):
+        raise InvalidMessage("UTF-16 on stdout; write UTF-8")
     try:
         document = msgspec.json.decode(line.decode())
     except UnicodeDecodeError:
-        raise InvalidMessage(f"invalid UTF-8 on stdout: {quote(line)}") from None
+        raise InvalidMessage(f"invalid UTF-8 on stdout: {quote(line)}; write UTF-8, and log to stderr") from None
     except UNDECODABLE:
         advice = "write each message on one line" if line.lstrip().startswith(b"{") else "log to stderr"
         raise InvalidMessage(f"invalid JSON on stdout: {quote(line)}; {advice}") from None

@@ -207,14 +207,14 @@ class Network:
             self._arrive(message, link)
 
     def send_immediately(self, message: Message) -> None:
-        """Deliver a client's message at once, whatever holds, freezes and full queues there are."""
+        """Deliver a message to or from a client at once, whatever holds, freezes and full queues there are."""
         link = self._link_of(message)
         for counters in (link, self._counters_of(message.type)):
             counters.sent += 1
             counters.sent_bytes += len(message.line) + 1
         link.target.queued += 1
         link.target.queued_bytes += len(message.line) + 1
-        self.log.add(message, 0, "client")
+        self.log.add(message, *self._infer_cause(message, link.source))
         self._deliver(message, link)
 
     def _infer_cause(self, message: Message, source: Inbox) -> tuple[int, str]:
@@ -294,7 +294,15 @@ class Network:
 
     def advance(self) -> None:
         """Deliver the messages that are due."""
-        while self._in_flight and self._in_flight[0][0] <= self._clock.lab_us and not self.is_frozen:
+        self._deliver_until(self._clock.lab_us)
+
+    def end_delays(self) -> None:
+        """Deliver the messages that a fault or an operator has delayed, and those that are due before them."""
+        delayed = (due_us for due_us, _, message in self._in_flight if message.fault or message.is_manual)
+        self._deliver_until(max(delayed, default=0))
+
+    def _deliver_until(self, due_us: Micros) -> None:
+        while self._in_flight and self._in_flight[0][0] <= due_us and not self.is_frozen:
             message = heapq.heappop(self._in_flight)[2]
             link = self._link_of(message)
             link.in_flight -= 1

@@ -38,7 +38,6 @@ from cluster.router.process_groups import Usage, find_members, measure_usage
 from cluster.router.quiescence import QuiescenceWait
 from cluster.router.stderr_log import StderrLog
 from cluster.telemetry.control import SetPlan, SetRate
-from cluster.telemetry.events import Event
 from cluster.telemetry.traffic import NodeTraffic, StdinWritten
 
 _TICK_US: Micros = 50 * MS
@@ -46,6 +45,7 @@ _COUNT_INTERVAL_US: Micros = 500 * MS
 # Listing all processes and reading their usage takes milliseconds, during which no message moves.
 _USAGE_INTERVAL_US: Micros = 2 * SECOND
 _SHUTDOWN_US: Micros = 300 * MS
+_PARTIAL_BYTES_MAX = 1_024  # enough to quote
 
 _CODEC: Codec[control.ToRouter] = Codec(control.ToRouter)
 
@@ -163,6 +163,7 @@ class Router:
                 self._engine.execute(message)
             case control.DrainOutput(request=request, node=node):
                 self._drain(node)
+                self._report_stderr()
                 self._outbox.send(control.Response(request))
             case control.AwaitQuiescence(request=request, node=node) if node in self._pipes:
                 self._wait = QuiescenceWait(request, self._pipes[node], self._clock.machine_us)
@@ -279,8 +280,7 @@ class Router:
         now = self._clock.machine_us
         self._tick_due_us = now + _TICK_US
         self._engine.tick(self._inspect)
-        for event in self._stderr_log.take(now):
-            self._outbox.emit(event)
+        self._report_stderr()
         if now - self._measured_us >= _USAGE_INTERVAL_US and self._pipes:
             self._measure_usage()
         if now - self._counted_us >= _COUNT_INTERVAL_US or self._engine.finished_request is not None:
@@ -288,11 +288,17 @@ class Router:
             self._report_traffic()
         self._engine.confirm_finish()
 
+    def _report_stderr(self) -> None:
+        for event in self._stderr_log.take(self._clock.machine_us):
+            self._outbox.emit(event)
+
     def _inspect(self, node: NodeId) -> PipeState:
         pipes = self._pipes.get(node)
         if pipes is None:
             return PipeState(is_closed=True)
-        return PipeState(pipes.unread_input(self._clock.machine_us)[0], bytes(pipes.splitter.partial))
+        return PipeState(
+            *pipes.unread_input(self._clock.machine_us), bytes(pipes.splitter.partial[:_PARTIAL_BYTES_MAX])
+        )
 
     def _measure_usage(self) -> None:
         elapsed_us = self._clock.machine_us - self._measured_us
@@ -337,7 +343,7 @@ class Router:
         deadline_us = now_us() + _SHUTDOWN_US
         while self._logging and now_us() < deadline_us:
             self._handle_ready((deadline_us - now_us()) / SECOND)
-        events: list[Event] = [*self._network.log.take(), *self._stderr_log.take(now_us())]
-        for event in events:
+        for event in self._network.log.take():
             self._outbox.emit(event)
+        self._report_stderr()
         self._flush_outbox()

@@ -22,14 +22,20 @@ class FinalReads(NamedTuple):
 def select_final_reads(reads: Sequence[Operation], writes: Sequence[Operation]) -> FinalReads:
     """Return each node's last successful read that is marked final and began after every write began.
 
+    A read does not count if it was retried without success: the node may have converged in the meantime.
+
     Reads without a node are grouped by process. If no read is marked, as in Jepsen's text formats, the last successful
     read is final, provided that it also began after every acknowledgement.
     """
     marked = [read for read in reads if read.is_final]
     writes_end = max((write.invoked_at for write in writes), default=0)
     if marked:
-        last_by_source = {read.node or read.process: read for read in marked if read.outcome == "ok"}
-        candidates = sorted(last_by_source.values(), key=lambda read: read.invoked_at)
+        last_attempts = {read.node or read.process: read for read in marked}
+        last_successes = {read.node or read.process: read for read in marked if read.outcome == "ok"}
+        candidates = [
+            read for source, read in last_successes.items() if last_attempts[source].invoked_at < read.completed_at
+        ]
+        candidates.sort(key=lambda read: read.invoked_at)
     else:
         candidates = [read for read in reads if read.outcome == "ok"][-1:]
         writes_end = max([writes_end, *(write.completed_at for write in writes if write.outcome == "ok")])

@@ -52,7 +52,7 @@ _REASONS = {
     Reason.NO_WRITE: "no write succeeded",
     Reason.NO_READ: "no read returned any data",
     Reason.NO_FINAL_READ: "no successful final read followed the last write",
-    Reason.FINAL_READ_FAILED: "a node has no successful final read, so it may not have converged",
+    Reason.FINAL_READ_FAILED: "a node's last final read failed, so it may not have converged",
     Reason.INDEFINITE_POLL: "an acknowledged message was never polled, but a poll with an unknown result "
     "may have consumed it; end the history by polling every key from the beginning",
     Reason.TOO_MANY_IDS: "the history has too many IDs to compare",

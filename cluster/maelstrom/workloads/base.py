@@ -67,6 +67,9 @@ class Workload:
         """Return the history value of a successful operation. Raise `InvalidMessage` if the response is malformed."""
         raise NotImplementedError
 
+    def handle_failure(self, operation: Operation) -> None:
+        """Take into account that an operation definitely had no effect."""
+
     def final_operations(self, client: Client) -> Iterator[Operation]:
         """Yield one round of final reads. The round ends early if one of them fails."""
         return iter(())

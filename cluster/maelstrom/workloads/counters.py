@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar
 
@@ -17,33 +18,44 @@ class GrowOnlyCounter(Workload):
 
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
-        # The bounds of the final value. An add that is not acknowledged widens them.
-        self._lowest = 0
-        self._highest = 0
+        self._acknowledged_sum = 0
+        self._indefinite = Counter[int]()  # the deltas of the adds that have neither succeeded nor failed
         self._last_reads: dict[NodeId, int] = {}
 
     def next_operation(self, client: Client) -> Operation:
         if self._rng.random() < 0.5:
             return _read()
         delta = self.deltas[self._rng.randrange(len(self.deltas))]
-        self._lowest += min(delta, 0)
-        self._highest += max(delta, 0)
+        self._indefinite[delta] += 1
         return Operation("add", delta, {"type": "add", "delta": delta})
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         if operation.is_read:
             self._last_reads[client.node] = require_field(response, "value", int, "an integer")
             return response["value"]
-        self._lowest += max(operation.value, 0)
-        self._highest += min(operation.value, 0)
+        self._indefinite[operation.value] -= 1
+        self._acknowledged_sum += operation.value
         return operation.value
+
+    def handle_failure(self, operation: Operation) -> None:
+        if not operation.is_read:
+            self._indefinite[operation.value] -= 1
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
         yield _read()
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:
         values = {self._last_reads[node] for node in nodes}
-        return len(values) == 1 and self._lowest <= values.pop() <= self._highest
+        return len(values) == 1 and self._is_possible_total(values.pop())
+
+    def _is_possible_total(self, total: int) -> bool:
+        """Return whether the checker would accept `total`. Any other value may be stale, and must be read again."""
+        lowest = self._acknowledged_sum
+        possible = 1  # bit i stands for the total `lowest + i`
+        for delta in self._indefinite.elements():
+            lowest += min(delta, 0)
+            possible |= possible << abs(delta)
+        return 0 <= total - lowest < possible.bit_length() and bool(possible >> (total - lowest) & 1)
 
 
 class PnCounter(GrowOnlyCounter):

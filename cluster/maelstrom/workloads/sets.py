@@ -21,7 +21,7 @@ class GrowOnlySet(Workload):
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
         self._added = 0
-        self._acknowledged: list[int] = []
+        self._unconfirmed: set[int] = set()  # the added elements that were neither acknowledged nor read
         self._last_reads: dict[NodeId, list[Any]] = {}
 
     def next_operation(self, client: Client) -> Operation:
@@ -29,15 +29,18 @@ class GrowOnlySet(Workload):
             return _read()
         element = self._added
         self._added += 1
+        self._unconfirmed.add(element)
         return Operation(self.add_type, element, {"type": self.add_type, self.element_field: element})
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         if not operation.is_read:
-            self._acknowledged.append(operation.value)
+            self._unconfirmed.discard(operation.value)
             return operation.value
         # Go encodes an empty slice as null.
         elements = require_field(response, self.read_field, list | None, "an array") or []
         self._last_reads[client.node] = elements
+        if self._unconfirmed:
+            self._unconfirmed.difference_update(element for element in elements if type(element) is int)
         return elements
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
@@ -45,7 +48,8 @@ class GrowOnlySet(Workload):
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:
         contents = {frozenset(map(canonical_json, self._last_reads[node])) for node in nodes}
-        return len(contents) == 1 and contents.pop().issuperset(map(str, self._acknowledged))
+        expected = (str(element) for element in range(self._added) if element not in self._unconfirmed)
+        return len(contents) == 1 and contents.pop().issuperset(expected)
 
 
 class Broadcast(GrowOnlySet):

@@ -18,6 +18,7 @@ from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, Micros
 from cluster.maelstrom.control import Problem, Severity
 from cluster.supervisor.checkers import LiveCheckers, Publish
+from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.history_checks import create_history_check
 from cluster.telemetry.control import NOT_SWAPPED, History, HistoryLine, OwnSpec
 from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeComplaint, RoleTaken
@@ -65,6 +66,7 @@ class OwnCheckers(LiveCheckers):
         self._partitions: dict[int, FaultBegan] = {}
         self._overlapped: set[int] = set()  # partitions whose drops may be attributed to another one
         self._healthy_timeouts = 0
+        self._has_nemesis_acted = False
 
     def add_history(self, history: History, now: Micros) -> None:
         for line in history.lines:
@@ -95,6 +97,7 @@ class OwnCheckers(LiveCheckers):
                 self._terms_seen += 1
             case FaultBegan():
                 self._active_faults[event.id] = event
+                self._has_nemesis_acted |= event.by == NEMESIS
                 if event.kind in _PARTITION_KINDS:
                     self._partitions[event.id] = event
                     if len(active := self._partitions.keys() & self._active_faults.keys()) > 1:
@@ -151,7 +154,7 @@ class OwnCheckers(LiveCheckers):
                 now,
                 vacuous=self._explain_vacuity(result.vacuous),
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
-                notes=self._build_notes(),
+                notes=self._build_notes(result),
                 metrics={**self._measure(), **(result.metrics or {})},
             )
         )
@@ -189,8 +192,12 @@ class OwnCheckers(LiveCheckers):
                 return f"partition #{number} dropped no message between nodes"
         return ""
 
-    def _build_notes(self) -> tuple[str, ...]:
+    def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
         notes = []
+        if self._options.nemesis and not self._has_nemesis_acted and result.status.state == OK:
+            notes.append("the run ended before the first fault of the nemesis; use a longer --for")
+        if result.status.state == OK and (unpolled := (result.metrics or {}).get("unpolled")):
+            notes.append(f"no poll returned the last {unpolled:.0f} acknowledged messages, so they may be lost")
         if self._partitions and not self._traffic.node_messages:
             notes.append("the nodes sent no messages to each other, so partitions had no effect")
         invoked = self._counts["invoke"]

@@ -17,11 +17,12 @@ from cluster.core.types import SECOND, Micros
 from cluster.maelstrom import control
 from cluster.maelstrom.nemesis import Nemesis
 from cluster.processes.owner import ProcessOwner
-from cluster.processes.zygote import Exited, Report
+from cluster.processes.zygote import Exited, Report, Started
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
 from cluster.supervisor.own.checkers import NEMESIS, OwnCheckers
+from cluster.supervisor.own.crash_logs import find_error
 from cluster.supervisor.own.members import ROUTER, OwnMembers
 from cluster.supervisor.own.router_link import RouterLink
 from cluster.supervisor.workload import Workload
@@ -82,6 +83,7 @@ class OwnLab(Lab):
         self.router = RouterLink(self._handle_router_report)
         self.workload.send_rate = self.router.send
         self._paused: tuple[str, ...] = ()
+        self._started_us: dict[str, Micros] = {}
         self._schedules: list[asyncio.Task[None]] = []  # cancelled when the run finishes
 
     def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> OwnCheckers:
@@ -208,6 +210,8 @@ class OwnLab(Lab):
     def handle_process_report(self, report: Report) -> None:
         """Delay a node's exit until the router has saved its last output, from which the exit is explained."""
         node = report.name.partition(".")[0]
+        if isinstance(report, Started):
+            self._started_us[node] = report.at_us
         if isinstance(report, Exited) and node != ROUTER and not self.ending:
             self.router.submit(partial(control.DrainOutput, node=node), lambda _: self.fleet.handle_report(report))
         else:
@@ -218,7 +222,7 @@ class OwnLab(Lab):
         status = f"was killed by {exit.signal}" if exit.signal else f"exited with status {exit.exit_code}"
         if exit.exit_code is None and not exit.signal:
             status = f"was {exit.how}"
-        cause = f": {_find_cause(exit.last_words)}" if exit.last_words and exit.by_itself else ""
+        cause = f": {find_error(self._read_last_stderr(exit))}" if exit.last_words and exit.by_itself else ""
         log = f"(see {self.members.log_dir / name}.log)"
         if name == ROUTER:
             self._fail(f"the router {status}{cause}")
@@ -229,6 +233,14 @@ class OwnLab(Lab):
         elif exit.by_itself or not exit.signal:  # a signal from outside is just another fault
             text = f"{name} {status}{cause} {log}"
             self.checkers.report_problem(control.Problem(name, control.Severity.VIOLATION, text))
+
+    def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
+        """Return the last lines of an exited process. The event has too few for a long stack trace."""
+        started_us = self._started_us.get(exit.process, 0)
+        reported = self.event_hub.view.traffic.stderr.get(exit.process, ())
+        lines = [line.text for line in reported if line.at_us >= started_us]
+        # Reported lines are rate-limited, so the end of the log may be missing from them.
+        return lines if any(line.startswith(exit.last_words[-1]) for line in lines[-3:]) else list(exit.last_words)
 
     def _handle_router_report(self, report: control.FromRouter) -> None:
         match report:
@@ -248,14 +260,3 @@ class OwnLab(Lab):
                 self.time.ensure_frozen()
             case control.BreakpointHit():
                 self.router.send(control.SetFrozen(False))
-
-
-def _find_cause(last_lines: tuple[str, ...]) -> str:
-    """Return the line of a crash log that most likely names the error. Many runtimes print a stack trace after it."""
-    for line in reversed(last_lines):
-        words = line.lower().split()
-        if not line[0].isspace() and any(
-            mark in word for word in words[:4] for mark in ("error", "exception", "panic")
-        ):
-            return line
-    return last_lines[-1].strip()

@@ -30,11 +30,14 @@ class RegisterCheck:
         self._recent: dict[str, list[HistoryLine]] = {}  # by key, least recently used first
         self._suspect: dict[str, list[HistoryLine]] = {}  # of idle keys that are violated or undecided
         self._incomplete: set[str] = set()  # the keys that have lost lines
+        self._has_write = False
         self._has_final_read = False
 
     def feed(self, line: HistoryLine) -> None:
         self._checker.feed(line)
         self._has_final_read |= line.is_final and line.kind == "ok"
+        if line.kind == "ok":  # a value that was read proves a write, even if none was acknowledged
+            self._has_write |= line.value != (None,)
         lines = self._recent.pop(line.key, None) or self._suspect.pop(line.key, [])
         self._recent[line.key] = lines
         if len(lines) < _KEY_LINES_MAX:
@@ -70,11 +73,16 @@ class RegisterCheck:
             VIOLATED, self._checker.checked, evidence, ViolationDetail(detail.nodes, detail.key, detail.values)
         )
 
+    def _explain_vacuity(self) -> str:
+        if not self._has_write:
+            return "no write succeeded"
+        return "" if self._has_final_read else "no read followed the last write"
+
     def finish(self) -> FinalResult:
         checker = self._checker
         checker.finish()
         status = self.status()
-        vacuous = "" if self._has_final_read else "no read followed the last write"
+        vacuous = self._explain_vacuity()
         live_witness = checker.violations[0].witness if checker.violations else ()
         keys = self._suspect_keys()
         if not keys or self._incomplete.intersection(keys):

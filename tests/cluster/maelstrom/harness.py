@@ -41,6 +41,7 @@ class Harness:
         self.engine = Engine(spec, self.clock, lambda name: random.Random(f"{seed} {name}"))
         self.nodes = {name: create_node() for name in self.names}
         self.not_reading = set()
+        self.pipes = PipeState()
         self.reports = []
         self.received = {name: [] for name in self.names}
         self._last_request = 0
@@ -77,7 +78,7 @@ class Harness:
             self.clock.machine_us += step_us
             self.clock.lab_us += step_us
             self.settle()
-            self.engine.tick(lambda node: PipeState())
+            self.engine.tick(lambda node: self.pipes)
             self.engine.confirm_finish()
         self.settle()
 

@@ -80,7 +80,7 @@ def test_timed_out_write_stays_open_for_a_late_response(delay_us, outcome):
     lab.write("n0", f"c{lab.history[0].process}", {"type": "write_ok", "in_reply_to": 1})
     assert outcomes(lab) == [outcome]
     assert lab.engine.count_traffic().late == 1
-    assert not lab.problems
+    assert all(problem.severity is Severity.WARNING for problem in lab.problems)
 
 
 def test_every_operation_of_silent_nodes_completes_under_its_own_process():

@@ -87,3 +87,11 @@ def test_topology_is_connected_and_symmetric(name, count):
 def test_grid_and_tree_shapes():
     assert build_topology("grid", NODES)["n1"] == ["n0", "n2", "n4"]
     assert build_topology("tree3", NODES)["n0"] == ["n1", "n2", "n3"]
+
+
+def test_responses_of_the_leaders_type_claim_nothing():
+    lab = Harness()
+    broadcast(lab, "n0", {"type": "append_entries", "term": 2})
+    broadcast(lab, "n1", {"type": "append_entries", "term": 2, "in_reply_to": 1})
+    assert roles(lab) == [("n0", "leader", 2)]
+    assert not lab.problems

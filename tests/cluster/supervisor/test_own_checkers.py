@@ -7,6 +7,7 @@ import pytest
 from cluster.clock.lab_clock import LabClock
 from cluster.maelstrom.control import Problem, Severity
 from cluster.supervisor.own.checkers import NEMESIS, SUCCESSES_MIN, OwnCheckers
+from cluster.supervisor.own.crash_logs import find_error
 from cluster.telemetry.control import NOT_SWAPPED, History, HistoryLine, OwnSpec
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from cluster.telemetry.fold import fold_all
@@ -15,13 +16,14 @@ from cluster.telemetry.view import EMPTY
 
 
 class Run:
-    """A lin-kv run with the given number of successful reads of a missing key."""
+    """A lin-kv run with the given number of successful writes."""
 
-    def __init__(self, reads=SUCCESSES_MIN, **options):
+    def __init__(self, writes=SUCCESSES_MIN, **options):
         self.events = []
         self.checkers = OwnCheckers(OwnSpec(command=(), **options), self.events.append, lambda line: None, LabClock())
-        for _ in range(reads):
-            self.operate("read", (), "ok", (None,))
+        self.value = "1" if writes else None
+        for _ in range(writes):
+            self.operate("write", (self.value,), "ok", (self.value,))
 
     def operate(self, f, value, outcome, result, error="", is_final=False):
         invocation = HistoryLine(1, "invoke", f, "0", value, 1, "n0", is_final=is_final)
@@ -35,17 +37,17 @@ class Run:
 
     async def finish(self, reads=True):
         if reads:
-            self.operate("read", (), "ok", (None,), is_final=True)
+            self.operate("read", (), "ok", (self.value,), is_final=True)
         await self.checkers.finish()
         return fold_all(EMPTY, self.events)
 
 
 @pytest.mark.parametrize(
-    ("reads", "has_final_read", "is_vacuous"),
+    ("writes", "has_final_read", "is_vacuous"),
     [(SUCCESSES_MIN, True, False), (SUCCESSES_MIN - 1, True, True), (SUCCESSES_MIN, False, True)],
 )
-async def test_run_needs_enough_successes_and_a_final_read(reads, has_final_read, is_vacuous):
-    view = await Run(reads).finish(has_final_read)
+async def test_run_needs_enough_successes_and_a_final_read(writes, has_final_read, is_vacuous):
+    view = await Run(writes).finish(has_final_read)
     assert bool(view.traffic.result.vacuous) == is_vacuous
 
 
@@ -71,7 +73,7 @@ async def test_partition_must_drop_a_message(by, overlaps, node_messages, drops,
 @pytest.mark.parametrize(("error", "state"), [(NOT_SWAPPED, "ok"), ("error 11", "violated")])
 async def test_cas_mismatch_does_not_reduce_availability(error, state):
     run = Run(availability=1.0)
-    run.operate("cas", ("1", "2"), "fail", ("1", "2"), error)
+    run.operate("cas", ("3", "2"), "fail", ("3", "2"), error)
     assert (await run.finish()).checks["availability"].state == state
 
 
@@ -99,3 +101,37 @@ async def test_timeouts_without_a_fault_suggest_a_lower_rate(has_fault):
         run.partition(1, ends=False)
     run.checkers.handle_event(TrafficCounted(0, timeouts=50, node_messages=1, drops_by_fault={1: 1}))
     assert bool((await run.finish()).traffic.result.notes) != has_fault
+
+
+async def test_store_that_accepts_no_write_is_vacuous():
+    run = Run(writes=0)
+    for _ in range(SUCCESSES_MIN):
+        run.operate("write", ("1",), "fail", ("1",), "error 11")
+        run.operate("read", (), "ok", (None,))
+    assert (await run.finish()).traffic.result.vacuous
+
+
+@pytest.mark.parametrize("has_fault", [False, True])
+async def test_nemesis_that_injected_nothing_is_noted(has_fault):
+    run = Run(nemesis=("partition",))
+    if has_fault:
+        run.partition(1, NEMESIS)
+    run.checkers.handle_event(TrafficCounted(0, node_messages=1, drops_by_fault={1: 1}))
+    assert bool((await run.finish()).traffic.result.notes) != has_fault
+
+
+@pytest.mark.parametrize(
+    ("error", "rest"),
+    [
+        ("json.decoder.JSONDecodeError: Expecting value", []),
+        ("panic: assignment to entry in nil map", ["goroutine 7 [running]:", "main.onError(0x1)", "exit status 2"]),
+        ("TypeError: x is not a function", [*["    at handleError (node.js:3:1)"] * 12, "", "Node.js v22.1.0"]),
+        ("Error [ERR_MODULE_NOT_FOUND]: Cannot find module", ["}"]),
+        ('Exception in thread "main" java.lang.NullPointerException', ["\tat Node.main(Node.java:3)"]),
+        ("thread 'main' panicked at src/main.rs:3:5:\nindex out of bounds", ["note: run with `RUST_BACKTRACE=1`"]),
+        ("node.rb:3:in 'Integer#/': divided by 0 (ZeroDivisionError)", ["\tfrom node.rb:3"]),
+        ("./node.sh: line 3: jq: not found", []),
+    ],
+)
+def test_error_is_found_before_a_stack_trace(error, rest):
+    assert find_error(["received error 22 from lin-kv", *error.splitlines(), *rest]) == error.replace("\n", " ")

@@ -74,6 +74,7 @@ def test_planted_anomaly_is_reported(workload: str, name: str, calls: list[Call]
         ("g-set", [ADD, read([]), Call("add", 2)], Reason.NO_FINAL_READ),
         ("g-set", [final([])], Reason.NO_WRITE),
         ("g-set", [ADD, final([1], "n0"), final(None, "n1", outcome="fail")], Reason.FINAL_READ_FAILED),
+        ("g-set", [ADD, final([1]), final([], "n1"), final(None, "n1", outcome="fail")], Reason.FINAL_READ_FAILED),
         ("g-counter", [ADD, MAYBE, read(0), final(1, "n0"), final(6, "n1")], None),
         ("g-counter", [ADD, read(0), ADD], Reason.NO_FINAL_READ),
         ("g-counter", [MAYBE, Call("add", 10**30 + 1, outcome="info"), final(7)], Reason.TOO_MANY_SUMS),

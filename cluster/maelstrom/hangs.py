@@ -1,0 +1,69 @@
+"""Reports nodes that are running but have stopped working.
+
+These are warnings, not violations: a slow node, or one that waits for a partition to heal, looks the same.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import Final
+
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.maelstrom.clients import Clients
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.initialization import PipeState
+from cluster.maelstrom.outbox import Clock, Outbox
+
+# Shorter than the usual client timeout, so that a hang just before the end of a run is still reported.
+HANG_US: Final[Micros] = 4 * SECOND
+_CHECK_INTERVAL_US: Micros = 500 * MS
+
+
+class HangDetector:
+    """Warns once per hang.
+
+    Attributes:
+        closed_us: The lab time at which a node's stdout ended, until its process exits. The caller maintains it.
+    """
+
+    def __init__(self, nodes: Sequence[NodeId], clients: Clients, clock: Clock, outbox: Outbox) -> None:
+        self._clients = clients
+        self._clock = clock
+        self._outbox = outbox
+        self._excused_us = dict.fromkeys(nodes, 0)  # when each node was last unable to work
+        self._hung: set[NodeId] = set()
+        self._due_us: Micros = 0
+        self.closed_us: dict[NodeId, Micros] = {}
+
+    def check(self, excused: Collection[NodeId], inspect: Callable[[NodeId], PipeState]) -> None:
+        """Report new hangs. The `excused` nodes cannot work at the moment, for example because they are paused."""
+        now_us = self._clock.lab_us
+        self._excused_us |= dict.fromkeys(excused, now_us)
+        if now_us < self._due_us:
+            return
+        self._due_us = now_us + _CHECK_INTERVAL_US
+        for node, excused_us in self._excused_us.items():
+            symptom = self._diagnose(node, inspect) if self._is_overdue(excused_us) else ""
+            if not symptom:
+                self._hung.discard(node)
+            elif node not in self._hung:
+                self._hung.add(node)
+                self._outbox.report_problem(node, "hang", f"{node} {symptom}", Severity.WARNING)
+
+    def _is_overdue(self, since_us: Micros | None) -> bool:
+        return since_us is not None and self._clock.lab_us - since_us >= HANG_US
+
+    def _diagnose(self, node: NodeId, inspect: Callable[[NodeId], PipeState]) -> str:
+        """Return the symptom of a hang, or ""."""
+        if self._is_overdue(self.closed_us.get(node)):
+            return "closed its stdout without exiting, and is treated as down"
+        if node not in self._clients.ready:
+            return ""
+        pipes = inspect(node)
+        duration = f"{HANG_US // SECOND} s"
+        if pipes.unread_age_us >= HANG_US:
+            return f"has left input on stdin unread for {duration}; it is blocked or overloaded"
+        if not self._is_overdue(self._clients.silent_since_us.get(node)):
+            return ""
+        cause = "its last output has no newline" if pipes.partial_output else "it is blocked, or must flush stdout"
+        return f"has sent nothing for {duration} after a client request; {cause}"

@@ -1,0 +1,101 @@
+"""Final reads must neither fail a correct node that is slow to converge, nor pass a node that was not read."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.types import MS, SECOND
+from cluster.maelstrom.generator import CONVERGENCE_US
+from cluster.supervisor.own.history_checks import create_history_check
+from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
+
+
+def run_workload(lab):
+    lab.engine.set_rate(50)
+    lab.run(SECOND)
+    lab.engine.set_rate(0)
+
+
+def finish(lab):
+    assert lab.command("finish").is_ok
+    check = create_history_check(lab.options)
+    for line in lab.history:
+        check.feed(line)
+    return check.finish().status.state
+
+
+class LaggingStore:
+    """A set or counter that all nodes share. Reads show no update before the lab time `visible_us`."""
+
+    def __init__(self, workload, adds="succeed", **options):
+        self.visible_us = 0
+        self.added = []
+        self.silent = set()
+        self._adds = adds  # "succeed", "crash" after taking effect, or "fail" after the first nonzero one
+        self._combine = list if workload == "g-set" else sum
+        self.lab = Harness(lambda: self._receive, workload=workload, **options)
+
+    def _receive(self, message):
+        body = message["body"]
+        if body["type"] == "init" or message["dest"] in self.silent:
+            return acknowledge_setup(message)
+        if body["type"] == "read":
+            return reply(message, value=self._combine(self.added if self.lab.clock.lab_us >= self.visible_us else []))
+        if self._adds == "fail" and any(self.added):
+            return reply(message, type="error", code=11)
+        self.added.append(body.get("delta", body.get("element")))
+        return reply(message, type="error", code=13) if self._adds == "crash" else reply(message)
+
+    def hide_updates(self, duration_us):
+        self.visible_us = self.lab.clock.lab_us + duration_us
+
+
+@pytest.mark.parametrize("workload", ["g-set", "pn-counter"])
+@pytest.mark.parametrize(("lag_us", "state"), [(CONVERGENCE_US - SECOND, "ok"), (2 * CONVERGENCE_US, "violated")])
+def test_agreement_on_a_stale_value_is_read_again(workload, lag_us, state):
+    store = LaggingStore(workload, adds="fail")
+    run_workload(store.lab)
+    store.hide_updates(lag_us)
+    assert finish(store.lab) == state
+
+
+def test_element_that_was_read_but_not_acknowledged_is_awaited():
+    store = LaggingStore("g-set", adds="crash")
+    run_workload(store.lab)
+    store.hide_updates(SECOND)
+    assert finish(store.lab) == "ok"
+
+
+def test_latency_extends_the_time_to_converge():
+    store = LaggingStore("g-set", latency_us=2 * SECOND)
+    run_workload(store.lab)
+    store.hide_updates(CONVERGENCE_US + 4 * SECOND)
+    assert finish(store.lab) == "ok"
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+def test_unreadable_node_makes_the_result_unknown(is_down):
+    store = LaggingStore("g-set")
+    run_workload(store.lab)
+    store.silent.add("n1")
+    if is_down:
+        store.lab.engine.disconnect("n1")
+    store.hide_updates(CONVERGENCE_US - SECOND)
+    assert finish(store.lab) == "unknown"
+
+
+@pytest.mark.parametrize("is_manual", [False, True])
+def test_finish_delivers_delayed_messages(is_manual):
+    lab = Harness(workload="echo")
+    if is_manual:
+        lab.command("hold gossip")
+    else:
+        lab.set_faults(("n0", "n1"), delay_us=60 * SECOND)
+    lab.write("n0", "n1", {"type": "gossip"})
+    if is_manual:
+        assert lab.command("delay 60s").is_ok
+    lab.set_faults()
+    lab.run(100 * MS)
+    assert not lab.received["n1"]
+    lab.command("finish")
+    assert lab.bodies("n1") == [{"type": "gossip"}]

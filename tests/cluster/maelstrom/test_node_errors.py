@@ -1,0 +1,96 @@
+"""Hangs and failed handshakes are reported with their cause, and faults are not mistaken for them."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.types import MS, SECOND
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.hangs import HANG_US
+from cluster.maelstrom.initialization import PipeState
+from cluster.telemetry.events import NodeReady
+from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
+
+INIT_OK = '{"src": "n0", "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 1}}'
+
+
+def run_clients(lab):
+    lab.engine.set_rate(10)
+    lab.run(3 * HANG_US, 100 * MS)
+
+
+@pytest.mark.parametrize(
+    ("pipes", "cause"),
+    [
+        (PipeState(3, HANG_US), "unread"),
+        (PipeState(), "sent nothing"),
+        (PipeState(partial_output=b"{"), "no newline"),
+    ],
+)
+def test_hang_is_reported_once(pipes, cause):
+    lab = Harness(nodes=1)
+    lab.pipes = pipes
+    run_clients(lab)
+    (problem,) = lab.problems
+    assert (problem.node, problem.severity) == ("n0", Severity.WARNING)
+    assert cause in problem.text
+
+
+@pytest.mark.parametrize("reason", ["paused", "held", "responding", "forwarding"])
+def test_working_or_blocked_node_is_not_hung(reason):
+    lab = Harness(nodes=2, clients=1)
+    if reason == "paused":
+        lab.engine.paused = {"n0"}
+    elif reason == "held":
+        lab.command("hold * to n0")
+    elif reason == "responding":
+        lab.nodes["n0"] = lambda message: reply(message, type="error", code=11)
+    else:
+        lab.nodes["n0"] = lambda message: {**message, "dest": "n1"}
+    run_clients(lab)
+    assert not lab.problems
+
+
+@pytest.mark.parametrize("has_exited", [False, True])
+def test_closed_stdout_is_reported_unless_the_process_exits(has_exited):
+    lab = Harness()
+    lab.engine.disconnect("n1")
+    if has_exited:
+        lab.engine.forget_process("n1")
+    lab.run(2 * HANG_US, 100 * MS)
+    assert [problem.node for problem in lab.problems] == ([] if has_exited else ["n1"])
+
+
+@pytest.mark.parametrize(
+    ("output", "cause"),
+    [
+        (INIT_OK.encode("utf-8-sig"), "byte order mark"),
+        (INIT_OK.encode("utf-16"), "UTF-16"),
+        (INIT_OK.encode("utf-16-be"), "UTF-16"),
+        (INIT_OK.replace(" ", "\n").encode(), "on one line"),
+    ],
+)
+def test_failed_start_names_the_malformed_response(output, cause):
+    lab = Harness(lambda: lambda message: None, nodes=1, init_timeout_us=SECOND)
+    lab.write_lines("n0", *output.split(b"\n"))
+    lab.run(SECOND)
+    (fatal,) = (problem for problem in lab.problems if problem.severity is Severity.FATAL)
+    assert cause in fatal.text
+
+
+def test_hold_rule_does_not_block_the_handshake_after_a_restart():
+    lab = Harness(workload="broadcast", init_timeout_us=SECOND)
+    lab.command("hold * from n1")
+    lab.engine.disconnect("n1")
+    lab.engine.forget_process("n1")
+    lab.engine.connect("n1", 2, 101)
+    lab.run(2 * SECOND)
+    assert not lab.problems
+    assert lab.of_type(NodeReady)[-1].epoch == 2
+
+
+def test_response_to_a_duplicated_init_is_tolerated():
+    lab = Harness(lambda: acknowledge_setup, nodes=1)
+    assert lab.command("dup m1").is_ok
+    assert [body["type"] for body in lab.bodies("n0")] == ["init"]
+    assert not lab.problems
