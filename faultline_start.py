@@ -55,7 +55,7 @@ def _start() -> None:
 def _opens_a_lab(arguments: list[str]) -> bool:
     """Guess whether the arguments start a lab. If the guess is wrong, the prestarted process exits with this one."""
     wants_info = any(argument in ("-h", "--help", "--version", "?") for argument in arguments)
-    return not wants_info and (not arguments or arguments[0] == "live" or arguments[0].startswith("-"))
+    return not wants_info and (not arguments or arguments[0] in ("live", "own") or arguments[0].startswith("-"))
 
 
 def _is_ours(name: str) -> bool:

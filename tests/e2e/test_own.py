@@ -9,22 +9,24 @@ import shlex
 import signal
 import subprocess
 import sys
-from contextlib import suppress
+import time
+from contextlib import closing, suppress
 from pathlib import Path
 
 import psutil
 import pytest
 
-from cluster.processes import rundir
 from cluster.session.live import LiveSession
 from tests.cluster.router import tiny_node
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener
+from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher
 from tests.e2e import cli_process
 from tests.macos.conftest import emulated, macos_python, scratch  # noqa: F401 - fixtures
 
 pytestmark = pytest.mark.processes
 exhaustive = pytest.mark.exhaustive
 
+KILL_ROUNDS = int(os.environ.get("FAULTLINE_KILL_ROUNDS", "3"))
+VICTIMS = ("ui", "supervisor", "zygote", "router")
 NODE = (sys.executable, tiny_node.__file__)
 
 
@@ -119,10 +121,24 @@ def test_step_runs_the_receiver_of_each_message(runtime):
 
 @exhaustive
 @pytest.mark.usefixtures("system")
-@pytest.mark.parametrize("victim", ["ui", "supervisor", "zygote", "router"])
+@pytest.mark.parametrize("victim", VICTIMS)
 async def test_kill_leaves_no_process_or_run_directory(runtime, victim):
-    wrapper = runtime / "wrapper.sh"
-    wrapper.write_text(f"#!/bin/sh\n{shlex.join(NODE)} stubborn\nexit 1\n")
+    await kill_and_check(runtime, victim, (*NODE, "stubborn"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("victim", VICTIMS)
+@pytest.mark.parametrize("number", range(KILL_ROUNDS))
+async def test_repeated_kills_of_a_raft_lab_leave_nothing(runtime, victim, number):
+    """Set FAULTLINE_KILL_ROUNDS for more rounds, and pass -s to see the cleanup times."""
+    took_s = await kill_and_check(runtime, victim, (sys.executable, str(cli_process.ROOT / "cluster/examples/raft.py")))
+    sys.stdout.write(f"\n{victim} #{number}: all processes exited within {took_s:.2f} s\n")
+
+
+async def kill_and_check(runtime, victim, command):
+    """SIGKILL one process of a lab whose nodes run behind a shell script. Return the seconds until all have exited."""
+    wrapper = runtime / "node wrapper.sh"
+    wrapper.write_text(f"#!/bin/sh\n{shlex.join(command)}\nexit 1\n")
     wrapper.chmod(0o700)
     ui = await asyncio.create_subprocess_exec(
         *(sys.executable, "-P", "-m", "tui", "own", str(wrapper), "-n", "2", "--headless", "--for", "1h"),
@@ -145,23 +161,19 @@ async def test_kill_leaves_no_process_or_run_directory(runtime, victim):
         family = [supervisor, *supervisor.children(recursive=True)]
         assert len(family) == 7  # including two shells and their children
         pids = {"ui": ui.pid, "supervisor": supervisor.pid, "zygote": zygote.pid, "router": router.pid}
-        os.kill(pids[victim], signal.SIGKILL)
-        async with asyncio.timeout(DEADLINE_S):
-            assert await ui.wait() == (-signal.SIGKILL if victim == "ui" else 4)
-            while any(map(_is_alive, family)):  # noqa: ASYNC110 - these processes are not children
-                await asyncio.sleep(0.01)
-        assert not rundir.running_in(runtime / "faultline")
-        assert not run_dir.exists()
+        with closing(ProcessWatcher([process.pid for process in family])) as watcher:
+            began_s = time.monotonic()
+            os.kill(pids[victim], signal.SIGKILL)
+            await watcher.all_gone(DEADLINE_S)
+            took_s = time.monotonic() - began_s
+        assert await asyncio.wait_for(ui.wait(), DEADLINE_S) == (-signal.SIGKILL if victim == "ui" else 4)
+        assert not os.listdir(runtime / "faultline")
+        assert not cli_process.sockets_of(run_dir)
+        return took_s
     finally:
-        for process in filter(_is_alive, family):
-            process.kill()
+        for process in family:
+            with suppress(psutil.NoSuchProcess):
+                process.kill()
         with suppress(ProcessLookupError):
             ui.kill()
         await ui.wait()
-
-
-def _is_alive(process):
-    try:
-        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
-    except psutil.NoSuchProcess:
-        return False

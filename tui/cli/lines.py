@@ -16,7 +16,7 @@ import sys
 from collections.abc import Callable
 
 from cluster.clock.monotonic import now_us
-from cluster.commands import VERBS, verb_at
+from cluster.commands.completion import verbs_of
 from cluster.commands.words import ParseError
 from cluster.core.errors import FaultlineError, UsageError
 from cluster.session.live import LiveSession
@@ -39,6 +39,7 @@ from tui.modes.lab.panes import plain_text
 from tui.modes.lab.summary import quit_sentence
 from tui.shell.config import load_config
 from tui.shell.store import Store
+from tui.shell.verbs import find_verb
 from tui.state import UiState
 from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, has_job_control
 
@@ -59,6 +60,7 @@ QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     ),
     "events": (plain_text.describe_events, "the most recent events"),
 }
+_BUILT_IN_QUERIES = ("why", "phi")  # they need telemetry that user-supplied nodes do not emit
 
 
 def run_lines(spec: LabSpec, steps: Steps) -> int:
@@ -221,14 +223,14 @@ class LineClient:
             self._confirming_quit = was_confirming_quit
             self.request_quit()
         elif line.split(" ")[0] in ("help", "h", "?"):
-            for text in _help(line.partition(" ")[2].strip()):
+            for text in _help(line.partition(" ")[2].strip(), self.store.view):
                 print_line(text)
-        elif (line := "" if line == "status" else line) in QUERIES:
+        elif (line := "" if line == "status" else line) in _list_queries(self.store.view):
             for text in QUERIES[line][0](self.store.view):
                 print_line(text)
             if not line:
                 self._announcer.mark_announced(self.store.view)
-        elif line.lower().split()[0] == "phi":
+        elif line.lower().split()[0] == "phi" and not self.store.view.is_own:
             for text in plain_text.answer_phi_query(self.store.view, line.lower().split()[1:]):
                 print_line(text)
         elif line in self.store.view.nodes:
@@ -242,7 +244,7 @@ class LineClient:
                 raise UsageError("this client is a read-only observer")
             command = check_command(text, build_roster(self.store.view), self.store.view.dialect)
         except UsageError as error:
-            verb = verb_at(text)
+            verb = find_verb(text, self.store.view.dialect)
             more = (
                 f" Type 'help {verb.name}' for usage."
                 if verb is not None and not self.store.ui.observer
@@ -331,18 +333,22 @@ class LineClient:
         self.finished.set()
 
 
-def _help(topic: str) -> list[str]:
+def _list_queries(view: ClusterView) -> list[str]:
+    return [word for word in QUERIES if not (view.is_own and word in _BUILT_IN_QUERIES)]
+
+
+def _help(topic: str, view: ClusterView) -> list[str]:
     """Return the help for one command, or the overview if `topic` is empty."""
     if not topic:
-        query_help = [f"{word or 'An empty line'}: shows {description}." for word, (_, description) in QUERIES.items()]
-        verbs = ", ".join(verb.name for verb in VERBS)
+        query_help = [f"{word or 'An empty line'}: shows {QUERIES[word][1]}." for word in _list_queries(view)]
+        verbs = ", ".join(dict.fromkeys(verb.name for verb in verbs_of(view.dialect)))
         return [
             *query_help,
             f"Commands: {verbs}.",
             "For help on a command, type 'help COMMAND', for example 'help partition'.",
             "Type 'quit' to exit.",
         ]
-    verb = verb_at(topic)
+    verb = find_verb(topic, view.dialect)
     if verb is None:
         return [f"Unknown command '{topic}'. Type 'help' to list commands."]
     named = [

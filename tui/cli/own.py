@@ -18,6 +18,7 @@ from cluster.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.control import SEED_MAX, LabSpec, OwnSpec
 from cluster.text.input_files import read_script
 from tui.cli import own_options
+from tui.cli.exits import GOOD, print_error
 from tui.option_types import Duration, OperationsPerSecond
 
 HEADLESS_RUN_US: Micros = 20 * SECOND
@@ -157,6 +158,7 @@ def command(**options: Any) -> int:
     assert spec.own is not None
     steps = _load_script(options["script"], spec)
     for_us = _run_length(options["for_us"], steps)
+    _warn_about_unused_options(options, spec.own)
     if options["headless"] or any(options[name] for name in _HEADLESS_OPTIONS) or not _has_terminal(options["script"]):
         from tui.cli.own_headless import Output, run_own_headless
 
@@ -176,6 +178,16 @@ def command(**options: Any) -> int:
         ascii_only=options["ascii_only"],
         reads_stdin=options["script"] == "-",
     )
+
+
+def _warn_about_unused_options(options: dict[str, Any], own: OwnSpec) -> None:
+    """Name the options that have no effect. They are not errors, because Maelstrom accepts them."""
+    for name, workloads in _WORKLOADS_OF_OPTION.items():
+        if options[name] is not None and own.workload not in workloads:
+            option = f"--{name.replace('_', '-')}"
+            print_error(f"ignoring {option}: it applies to {', '.join(workloads)}, not to {own.workload}", GOOD)
+    if own.nemesis_interval_us and not own.nemesis:
+        print_error("ignoring --nemesis-interval: it needs --nemesis", GOOD)
 
 
 def _has_terminal(script: str) -> bool:
@@ -209,20 +221,13 @@ def _build_spec(options: dict[str, Any]) -> LabSpec:
 def _build_own_spec(options: dict[str, Any], nodes: int) -> OwnSpec:
     from cluster.check.workloads.consistency import parse_consistency
 
-    workload = options["workload"]
-    for name, workloads in _WORKLOADS_OF_OPTION.items():
-        if options[name] is not None and workload not in workloads:
-            raise UsageError(
-                f"--{name.replace('_', '-')} applies to {', '.join(workloads)}, not to workload {workload}"
-            )
-    nemesis = own_options.parse_nemesis(options["nemesis"], nodes)
     interval_us = options["nemesis_interval"] or 0
-    if interval_us and not (nemesis and 100 * MS <= interval_us <= 3_600 * SECOND):
-        raise UsageError("--nemesis-interval requires --nemesis, and a duration from 100ms to 1h")
+    if interval_us and not 100 * MS <= interval_us <= 3_600 * SECOND:
+        raise UsageError(f"--nemesis-interval must be from 100ms to 1h, not {interval_us / SECOND:g}s")
     leader_type, leader_field = own_options.parse_leader(options["leader"])
     return OwnSpec(
         command=own_options.resolve_command([*filter(None, [options["binary"]]), *options["program"]]),
-        workload=workload,
+        workload=options["workload"],
         python_path=own_options.user_python_path(),
         latency_us=options["latency"],
         latency_distribution=options["latency_dist"],
@@ -234,7 +239,7 @@ def _build_own_spec(options: dict[str, Any], nodes: int) -> OwnSpec:
         max_writes_per_key=options["max_writes_per_key"] or 0,
         leader_type=leader_type,
         leader_field=leader_field,
-        nemesis=nemesis,
+        nemesis=own_options.parse_nemesis(options["nemesis"], nodes),
         nemesis_interval_us=interval_us,
         init_timeout_us=options["init_timeout"],
     )

@@ -52,8 +52,9 @@ def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
         nodes = tuple(f"n{number}" for number in range(int(names)))
     else:
         nodes = tuple(names.replace(",", " ").split())
-    if invalid := [node for node in nodes if node != "n0" and not is_node_id(node)] if nodes else [names]:
-        raise UsageError(f"--nodes: invalid node ID {invalid[0][:40]!r}; use n and a number, as in n1,n2,n3")
+    for node in nodes or (names,):
+        if node != "n0" and not is_node_id(node):
+            raise UsageError(f"--nodes: invalid node ID {node[:40]!r}; use n and a number, as in n1,n2,n3")
     if len(set(nodes)) < len(nodes):
         raise UsageError(f"--nodes: {next(node for node in nodes if nodes.count(node) > 1)} is listed twice")
     if count is not None and count != len(nodes):
@@ -112,6 +113,8 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
         raise UsageError(f"{name} is not a program; pass one that speaks the Maelstrom protocol on stdin and stdout")
     if "/" not in name and os.path.isfile(name) and (os.access(name, os.X_OK) or not shutil.which(name)):
         name = f"./{name}"
+    if " " in name.strip() and not os.path.exists(name) and not shutil.which(name):
+        raise UsageError(f"program not found: {name!r}; if this includes arguments, pass them as separate words")
     if "/" not in name:
         if not shutil.which(name):
             raise UsageError(f"program not found: {name} is neither in the current directory nor on PATH")

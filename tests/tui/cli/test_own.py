@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 
 import pytest
 
@@ -42,6 +43,20 @@ def test_options_follow_the_program_and_its_own_follow_the_separator(started):
     assert (spec.own.command, spec.members) == ((b"sh", b"run", b"--verbose", b"-n", b"9"), ("n3", "n1"))
 
 
+@pytest.mark.parametrize("option", ["--topology=line", "--consistency-models=serializable", "--nemesis-interval=2"])
+def test_unused_option_is_accepted_with_a_warning(started, capsys, option):
+    assert run(["own", "--bin", "node", "-w", "lin-kv", "--headless", option]) == 0
+    (warning,) = capsys.readouterr().err.splitlines()
+    assert "ignoring" in warning
+
+
+@pytest.mark.parametrize("words", [["my node"], ["--bin", "./my node"], ["--bin=my node"]])
+def test_program_path_may_contain_spaces(started, tmp_path, words):
+    (tmp_path / "my node").touch(0o700)
+    assert run(["own", *words, "--headless", "a b"]) == 0
+    assert started[0][0].own.command == (b"./my node", b"a b")
+
+
 @pytest.mark.parametrize(
     ("line", "cause"),
     [
@@ -61,15 +76,15 @@ def test_options_follow_the_program_and_its_own_follow_the_separator(started):
         ("node --availability 2", "--availability"),
         ("node --nemesis partitoin", "did you mean"),
         ("node --nemesis partition -n 1", "at least 2"),
-        ("node --nemesis-interval 2", "requires --nemesis"),
-        ("node --topology line", "applies to broadcast"),
+        ("node --nemesis kill --nemesis-interval 1ms", "from 100ms"),
+        ("'sh node'", "separate words"),
         ("node --latency -1", "--latency"),
         ("node --leader a.b.c", "TYPE.FIELD"),
         ("node --test-count 2 --record out.flt", "cannot be combined"),
     ],
 )
 def test_invalid_command_line_is_a_one_line_usage_error(started, capsys, line, cause):
-    assert run(["own", "--headless", *line.split()]) == 2
+    assert run(["own", "--headless", *shlex.split(line)]) == 2
     (error,) = capsys.readouterr().err.splitlines()
     assert cause in error
     assert not started
