@@ -166,7 +166,7 @@ class RecordLost(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
     """Reports that the process could not write a record, so the run cannot be checked."""
 
     name: str
-    why: str
+    reason: str
 
 
 # Process to runner.

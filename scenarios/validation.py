@@ -18,7 +18,7 @@ from scenarios.packs.code import PackCodeError, PackOracle, PackWorkload, check_
 from scenarios.packs.discovery import SPEC_FILE
 from scenarios.packs.importer import module_file
 from scenarios.packs.locations import display_path
-from scenarios.spec.messages import choices
+from scenarios.spec.messages import format_choices
 from scenarios.spec.model import IncidentSpec, Problem, SpecCheck, check_spec
 from scenarios.spec.positions import line_by_key
 
@@ -40,8 +40,8 @@ def validate_incidents(directories: Iterable[Path]) -> list[Validation]:
     return results
 
 
-def validate_incident(directory: Path, taken: Mapping[str, str]) -> Validation:
-    """Validate the incident in `directory`. `taken` holds the paths of other incidents, by slug."""
+def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Validation:
+    """Validate the incident in `directory`. `paths_by_slug` holds the other incidents, whose slugs are taken."""
     file = display_path(directory / SPEC_FILE)
     try:
         text = read_spec_text(directory / SPEC_FILE)
@@ -50,8 +50,8 @@ def validate_incident(directory: Path, taken: Mapping[str, str]) -> Validation:
     checked = msgspec.structs.replace(check_spec(text, file), line_numbers=line_by_key(text))
     spec = checked.spec
     problems = list(checked.problems)
-    if spec is not None and spec.slug in taken:
-        problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {taken[spec.slug]}"))
+    if spec is not None and spec.slug in paths_by_slug:
+        problems.append(checked.locate(f"scenario.slug: {spec.slug!r} is already used by {paths_by_slug[spec.slug]}"))
     if (builtin := builtin_slug(directory)) is None:
         problems = sorted([*problems, *_pack_spec_problems(directory, checked)], key=lambda problem: problem.line)
         problems += _code_problems(directory, checked)
@@ -78,7 +78,9 @@ def _pack_spec_problems(directory: Path, checked: SpecCheck) -> Iterator[Problem
     reported = {problem.key for problem in checked.problems}
     for i, proc in enumerate(checked.spec.processes):
         if module_file(directory, proc.module) is None and not is_builtin_module(proc.module):
-            problem = checked.locate(f"proc[{i}].app: unknown module {proc.module!r}{choices(proc.module, modules)}")
+            problem = checked.locate(
+                f"proc[{i}].app: unknown module {proc.module!r}{format_choices(proc.module, modules)}"
+            )
             if problem.key not in reported:
                 yield problem
 

@@ -24,10 +24,10 @@ from scenarios.spec.faults import Fault
 class ClockFaults:
     """Tracks the active skews. `send_skew(process, skew_ms)` sends an offset, and `on_skew_applied` gets the reply."""
 
-    def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], later: CallLater) -> None:
+    def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], call_later: CallLater) -> None:
         self._log = log
         self._send_skew = send_skew
-        self._later = later
+        self._call_later = call_later
         self._active_steps: dict[str, list[FaultStep]] = {}
         self._manual_steps: list[FaultStep] = []
         # Process -> (total skew sent, step, whether the step begins or ends).
@@ -45,7 +45,7 @@ class ClockFaults:
         skew_ms = command.skew_us / 1_000
         ms = command.for_us / 1_000 if command.for_us else None
         fault = Fault(do="skew", target=" ".join(command.targets), on=MANUAL_TRIGGER, skew_ms=skew_ms)
-        step = create_step(fault, ms=ms, skew_ms=skew_ms)
+        step = create_step(fault, duration_ms=ms, skew_ms=skew_ms)
         self._manual_steps.append(step)
         self.begin(step, command.targets)
         return f"skew {fault.target} {write_duration(command.skew_us)}"
@@ -74,8 +74,8 @@ class ClockFaults:
             skew, step, is_start = pending.pop(0)
             if not is_start:
                 self._log.confirm_end(step, name, now_ns() // 1_000)
-            elif self._log.confirm_start(step, name, now_ns() // 1_000) and step.ms is not None:
-                self._later(step.ms, lambda step=step: self._end(step))  # type: ignore[misc]
+            elif self._log.confirm_start(step, name, now_ns() // 1_000) and step.duration_ms is not None:
+                self._call_later(step.duration_ms, lambda step=step: self._end(step))  # type: ignore[misc]
             if skew == skew_ms:
                 return
 

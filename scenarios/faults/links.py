@@ -21,7 +21,7 @@ from scenarios.spec.links import ActiveLinkFault, LinkRule, Pair, ResponseFault,
 
 
 class LinkInjector(Protocol):
-    """Applies rules to a set of links, and acknowledges later through `Timeline.applied`. The newest version wins."""
+    """Applies rules to links, and acknowledges them through `Timeline.on_rules_applied`. The newest version wins."""
 
     @property
     def name(self) -> str: ...
@@ -37,10 +37,10 @@ class LinkInjector(Protocol):
 class LinkFaults:
     """Tracks the active link faults of a run and keeps all injectors up to date."""
 
-    def __init__(self, log: FaultLog, injectors: Iterable[LinkInjector], later: CallLater) -> None:
+    def __init__(self, log: FaultLog, injectors: Iterable[LinkInjector], call_later: CallLater) -> None:
         self._log = log
         self._injectors = tuple(injectors)
-        self._later = later
+        self._call_later = call_later
         self._active: dict[FaultStep, ActiveLinkFault] = {}
         self._resets: Counter[Pair] = Counter()
         self._version = 0
@@ -84,7 +84,7 @@ class LinkFaults:
             self._unconfirmed.setdefault(injector.name, []).append((self._version, step, is_start))
             injector.apply(self._version, self._rules_of(injector))
 
-    def applied(self, injector: str, version: int, at_us: int) -> None:
+    def on_rules_applied(self, injector: str, version: int, at_us: int) -> None:
         """Handle an injector's acknowledgement of all rule versions up to `version`."""
         pending = self._unconfirmed.get(injector, [])
         self._unconfirmed[injector] = [entry for entry in pending if entry[0] > version]
@@ -95,7 +95,7 @@ class LinkFaults:
         if not is_start:
             self._log.confirm_end(step, injector, at_us)
         elif self._log.confirm_start(step, injector, at_us) and step.undone_after_ms is not None:
-            self._later(step.undone_after_ms, lambda: self._undo(step))
+            self._call_later(step.undone_after_ms, lambda: self._undo(step))
 
     def _undo(self, step: FaultStep) -> None:
         self.end(step)
@@ -108,7 +108,7 @@ class LinkFaults:
         return active is not None
 
 
-def values_of(fault: Fault) -> tuple[str, ...]:
+def selector_values(fault: Fault) -> tuple[str, ...]:
     """Return the `where` values that select a response fault's requests; ("",) selects any request."""
     return next(iter(fault.where.values()), ("",))
 
@@ -117,8 +117,8 @@ def _active_fault(step: FaultStep, pairs: frozenset[Pair]) -> ActiveLinkFault:
     fault = step.fault
     response_fault = None
     if fault.do in RESPONSE_FAULTS:
-        hold_ms = step.ms if fault.do == "hold_response" else None
+        hold_ms = step.duration_ms if fault.do == "hold_response" else None
         response_fault = ResponseFault(
-            step.index, next(iter(fault.where), ""), values_of(fault), fault.hits, fault.method, hold_ms
+            step.index, next(iter(fault.where), ""), selector_values(fault), fault.hits, fault.method, hold_ms
         )
     return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)

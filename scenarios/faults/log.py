@@ -37,16 +37,16 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
 
     Attributes:
         index: The fault's position in the spec; negative for a manual fault.
-        on: The trigger, or None for a fault that starts at the time `at_ms` or on the user's command.
-        ms: The duration, or None if the fault is never undone.
+        trigger: The trigger, or None for a fault that starts at the time `at_ms` or on the user's command.
+        duration_ms: The duration, or None if the fault is never undone.
     """
 
     index: int
     fault: Fault
-    on: Trigger | None
+    trigger: Trigger | None
     at_ms: float | None
     after_ms: float
-    ms: float | None
+    duration_ms: float | None
     delay_ms: float
     jitter_ms: float
     skew_ms: float = 0.0
@@ -60,15 +60,15 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
     def has_end(self) -> bool:
         """Whether the step stays active for a while, as opposed to being instantaneous and never undone."""
         return (
-            self.ms is not None
+            self.duration_ms is not None
             or self.fault.do == "pause"
             or (self.fault.do in LINK_FAULTS and self.fault.do != "reset")
         )
 
     @property
     def undone_after_ms(self) -> float | None:
-        """The time until the step is undone, or None. For a response fault, `ms` is the response's delay instead."""
-        return None if self.fault.do in RESPONSE_FAULTS else self.ms
+        """The time until the step is undone, or None. A response fault's `duration_ms` is a response delay instead."""
+        return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
 
 
 def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[FaultStep, ...]:
@@ -144,13 +144,13 @@ class FaultLog:
                 self._write(step, "ended", at_us)
         self._awaiting_end.clear()
 
-    def log_manual_action(self, do: str, target: str, at_us: int) -> None:
+    def log_manual_action(self, fault_type: str, target: str, at_us: int) -> None:
         """Log an instantaneous manual action that has no step, such as a setting change."""
         self._file.write(
             {
                 "step": MANUAL_INDEX,
                 "phase": "landed",
-                "do": do,
+                "do": fault_type,
                 "target": target,
                 "on": MANUAL_TRIGGER,
                 "ms": None,
@@ -171,7 +171,7 @@ class FaultLog:
             "do": fault.do,
             "target": fault.target,
             "on": fault.on or "time",
-            "ms": step.ms,
+            "ms": step.duration_ms,
         }
         self._file.write({**line, **fields, "mono_ns": at_us * 1_000})
 

@@ -32,7 +32,7 @@ class ManualFaults:
 
     Args:
         app_processes: The spec's application processes, whose clocks can be skewed.
-        send: Sends a control message to a process.
+        send_message: Sends a control message to a process.
         change_setting: Changes a live setting, given its name and value.
     """
 
@@ -41,14 +41,14 @@ class ManualFaults:
         timeline: Timeline,
         links: ManualLinkFaults,
         app_processes: Container[str],
-        send: Callable[[str, control.RunnerMessage], None],
+        send_message: Callable[[str, control.RunnerMessage], None],
         change_setting: Callable[[str, str], None],
     ) -> None:
         self._timeline = timeline
         self._processes = timeline.processes
         self._links = links
         self._app_processes = app_processes
-        self._send = send
+        self._send_message = send_message
         self._change_setting = change_setting
 
     def execute(self, command: Command) -> str:
@@ -76,7 +76,7 @@ class ManualFaults:
                 return f"{setting} set to {value}"
             case Type(editor=editor, text=text):
                 self._require_state(editor, ("up",))
-                self._send(editor, control.TypeText(text))
+                self._send_message(editor, control.TypeText(text))
                 self._timeline.log.log_manual_action("type", editor, now_ns() // 1_000)
                 return f"typed into {editor}: {text}"
         result = self._links.execute(command)
@@ -100,15 +100,15 @@ class ManualFaults:
         if state not in states:
             raise UsageError(f"{name} {_STATE_DESCRIPTIONS.get(state, 'has not started')}")
 
-    def _begin(self, do: FaultType, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
+    def _begin(self, fault_type: FaultType, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
         for name in targets:
             self._require_state(name, states)
         for name in targets:
             step = self._timeline.create_manual_step(
-                Fault(do=do, target=name, on=MANUAL_TRIGGER), ms=for_us / 1_000 if for_us else None
+                Fault(do=fault_type, target=name, on=MANUAL_TRIGGER), duration_ms=for_us / 1_000 if for_us else None
             )
             self._processes.begin(step, (name,))
-        return f"{do} {' '.join(targets)}"
+        return f"{fault_type} {' '.join(targets)}"
 
     def record_external_stop(self, name: str, at_us: int) -> None:
         """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
@@ -150,7 +150,7 @@ class ManualFaults:
         name = command.process
         if self._processes.states.get(name, "gone") == "gone":
             raise UsageError(f"cannot arm a failpoint: {name} is not running")
-        do: FaultType = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
+        fault_type: FaultType = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
         ms = command.for_us / 1_000 if command.for_us else None
-        self._send(name, self._timeline.arm_manually(command.failpoint, name, do, ms))
+        self._send_message(name, self._timeline.arm_manually(command.failpoint, name, fault_type, ms))
         return f"armed: {command.predicted_effect()}"

@@ -29,7 +29,7 @@ from scenarios.faults.log import FaultStep
 from scenarios.records import MANUAL_TRIGGER
 from scenarios.records.outcome import fault_name
 from scenarios.spec.faults import Fault, FaultType
-from scenarios.spec.links import Pair, Sides, crossing_pairs
+from scenarios.spec.links import LinkTarget, Pair, crossing_pairs
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
@@ -39,7 +39,7 @@ CreateStep = Callable[..., FaultStep]
 class _LinkFaultRequest(msgspec.Struct, frozen=True):
     """A requested fault and the links that it applies to."""
 
-    do: FaultType
+    fault_type: FaultType
     target: str
     pairs: frozenset[Pair]
     for_us: int
@@ -55,24 +55,24 @@ class ManualLinkFaults:
 
     Args:
         create_step: Creates a numbered step for a manual fault.
-        members: Resolves a name or role to processes.
-        streams: The links that carry byte streams and so cannot lose messages.
-        calls: The (client, server) links that have an RPC proxy.
+        resolve_target: Resolves a name or role to processes.
+        stream_links: The links that carry byte streams and so cannot lose messages.
+        rpc_links: The (client, server) links that have an RPC proxy.
     """
 
     def __init__(
         self,
         link_faults: LinkFaults,
         create_step: CreateStep,
-        members: Callable[[str], Iterable[str]],
-        streams: frozenset[Pair],
-        calls: frozenset[Pair],
+        resolve_target: Callable[[str], Iterable[str]],
+        stream_links: frozenset[Pair],
+        rpc_links: frozenset[Pair],
     ) -> None:
         self._link_faults = link_faults
         self._create_step = create_step
-        self._calls = calls
-        self._members = members
-        self._streams = streams
+        self._rpc_links = rpc_links
+        self._resolve_target = resolve_target
+        self._stream_links = stream_links
         self._active: list[tuple[FaultStep, frozenset[Pair]]] = []
 
     def _breakable_links_hint(self) -> str:
@@ -88,10 +88,10 @@ class ManualLinkFaults:
         request = self._request_of(command)
         if request is None:
             return ""
-        described = f"{fault_name(request.do).replace('_', '-')} {request.target}"
+        described = f"{fault_name(request.fault_type).replace('_', '-')} {request.target}"
         if request.pairs.isdisjoint(self._link_faults.pairs):
             raise UsageError(f"{described}: faults cannot be injected on these links{self._breakable_links_hint()}")
-        if request.chance and request.pairs & self._link_faults.pairs & self._streams:
+        if request.chance and request.pairs & self._link_faults.pairs & self._stream_links:
             raise UsageError(f"{described}: loss is not supported on a TCP connection; use 'partition' or 'latency'")
         step = self._step(request)
         self._active.append((step, request.pairs))
@@ -102,17 +102,19 @@ class ManualLinkFaults:
         match command:
             case Partition(sides=sides, one_way=one_way, for_us=for_us):
                 joined = (" > " if one_way else " | ").join(" ".join(side) for side in sides)
-                return _LinkFaultRequest("cut", joined, crossing_pairs(Sides(sides, one_way), self._members), for_us)
+                return _LinkFaultRequest(
+                    "cut", joined, crossing_pairs(LinkTarget(sides, one_way), self._resolve_target), for_us
+                )
             case Isolate(targets=targets, for_us=for_us):
                 return _LinkFaultRequest("cut", f"{' '.join(targets)} | all others", self._links_of(targets), for_us)
             case Latency(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
                 return _LinkFaultRequest(
                     "slow", _format_links(links), self._links_between(links), for_us, delay_us, jitter_us
                 )
-            case DropResponse(caller=caller, callee=called):
-                return self._response_request(command, "drop_response", caller, called)
-            case HoldResponse(caller=caller, callee=called, hold_us=hold_us):
-                return self._response_request(command, "hold_response", caller, called, hold_us)
+            case DropResponse(caller=caller, callee=callee):
+                return self._response_request(command, "drop_response", caller, callee)
+            case HoldResponse(caller=caller, callee=callee, hold_us=hold_us):
+                return self._response_request(command, "hold_response", caller, callee, hold_us)
             case RandomLinkFault(verb="loss", links=links, for_us=for_us, chance=chance):
                 return _LinkFaultRequest(
                     "loss", _format_links(links), self._links_between(links), for_us, chance=chance
@@ -120,31 +122,33 @@ class ManualLinkFaults:
         return None
 
     def _response_request(
-        self, command: DropResponse | HoldResponse, do: FaultType, caller: str, called: str, hold_us: int = 0
+        self, command: DropResponse | HoldResponse, fault_type: FaultType, caller: str, callee: str, hold_us: int = 0
     ) -> _LinkFaultRequest:
-        if (caller, called) not in self._calls:
-            known = ", ".join(f"{a} > {b}" for a, b in sorted(self._calls)) or "none"
+        if (caller, callee) not in self._rpc_links:
+            known = ", ".join(f"{a} > {b}" for a, b in sorted(self._rpc_links)) or "none"
             raise UsageError(
-                f"{do.replace('_', '-')} {caller} > {called}: this fault is not supported on this link; "
+                f"{fault_type.replace('_', '-')} {caller} > {callee}: this fault is not supported on this link; "
                 f"supported links: {known}"
             )
         where = {command.field: command.values} if command.field else {}
-        target = f"{caller} > {called}"
-        return _LinkFaultRequest(do, target, frozenset({(caller, called)}), hold_us, hits=command.hits, where=where)
+        target = f"{caller} > {callee}"
+        return _LinkFaultRequest(
+            fault_type, target, frozenset({(caller, callee)}), hold_us, hits=command.hits, where=where
+        )
 
     def _links_between(self, links: Links) -> frozenset[Pair]:
         if not links.target:
             return self._links_of(links.source)
-        return crossing_pairs(Sides((links.source, links.target), one_way=True), self._members)
+        return crossing_pairs(LinkTarget((links.source, links.target), one_way=True), self._resolve_target)
 
     def _links_of(self, targets: Iterable[str]) -> frozenset[Pair]:
         """Return every link from or to the named processes."""
-        names = {name for target in targets for name in self._members(target)}
+        names = {name for target in targets for name in self._resolve_target(target)}
         return frozenset(pair for pair in self._link_faults.pairs if names & {*pair})
 
     def _step(self, request: _LinkFaultRequest) -> FaultStep:
         fault = Fault(
-            do=request.do,
+            do=request.fault_type,
             target=request.target,
             on=MANUAL_TRIGGER,
             percent=request.chance * 100,
@@ -152,11 +156,13 @@ class ManualLinkFaults:
             where=request.where,
         )
         ms = request.for_us / 1_000 if request.for_us else None
-        return self._create_step(fault, ms=ms, delay_ms=request.delay_us / 1_000, jitter_ms=request.jitter_us / 1_000)
+        return self._create_step(
+            fault, duration_ms=ms, delay_ms=request.delay_us / 1_000, jitter_ms=request.jitter_us / 1_000
+        )
 
     def heal(self, targets: tuple[str, ...]) -> str:
         """End the manual faults on links of `targets`, or all, and describe that; "" if there are none."""
-        names = {name for target in targets for name in self._members(target)}
+        names = {name for target in targets for name in self._resolve_target(target)}
         matching = [step for step, pairs in self._active if not names or any(names & {*pair} for pair in pairs)]
         healed = [step for step in matching if self._link_faults.end(step)]
         self._active = [(step, pairs) for step, pairs in self._active if step not in matching]

@@ -30,9 +30,9 @@ class ProcessFaults:
     """Applies pause, kill, term and restart steps.
 
     Args:
-        send: Sends a signal to the named process.
+        send_signal: Sends a signal to the named process.
         restart: Starts the named process again. Returns False if it is running or cannot be started.
-        later: Calls a function after a delay in milliseconds.
+        call_later: Calls a function after a delay in milliseconds.
 
     Attributes:
         states: The last reported state of each process. "gone" means that it has exited.
@@ -41,14 +41,14 @@ class ProcessFaults:
     def __init__(
         self,
         log: FaultLog,
-        send: Callable[[str, signal.Signals], None],
+        send_signal: Callable[[str, signal.Signals], None],
         restart: Callable[[str], bool],
-        later: CallLater,
+        call_later: CallLater,
     ) -> None:
         self._log = log
-        self._send = send
+        self._send_signal = send_signal
         self._restart = restart
-        self._later = later
+        self._call_later = call_later
         self.states: dict[str, State] = {}  # every process that the kernel has reported on
         self._requested: dict[str, list[FaultStep]] = {}  # process -> steps that the kernel has not yet confirmed
         self._pauses: dict[str, list[FaultStep]] = {}  # process -> active pauses
@@ -76,7 +76,7 @@ class ProcessFaults:
                 self._take_requested(name, step.fault.do)
                 self._process_ended(step, name, now_ns() // 1_000)  # nor for one that has already exited
             else:
-                self._send(name, _SIGNALS[step.fault.do])
+                self._send_signal(name, _SIGNALS[step.fault.do])
 
     def on_stopped(self, name: str, at_us: int) -> bool:
         """Record that a process stopped. Return whether a step requested it."""
@@ -85,8 +85,8 @@ class ProcessFaults:
         for step in requested:
             self._pauses.setdefault(name, []).append(step)
             self._log.confirm_start(step, name, at_us)
-            if step.ms is not None:
-                self._later(step.ms, lambda step=step: self._release(step, name))  # type: ignore[misc]
+            if step.duration_ms is not None:
+                self._call_later(step.duration_ms, lambda step=step: self._release(step, name))  # type: ignore[misc]
         return bool(requested)
 
     def _release(self, step: FaultStep, name: str) -> None:
@@ -108,7 +108,7 @@ class ProcessFaults:
 
     def _send_sigcont(self, name: str) -> None:
         self._resuming.add(name)
-        self._send(name, signal.SIGCONT)
+        self._send_signal(name, signal.SIGCONT)
 
     def on_continued(self, name: str, at_us: int) -> None:
         """Record that a process resumed, which ends all of its pauses."""
@@ -147,17 +147,17 @@ class ProcessFaults:
     def _process_ended(self, step: FaultStep, name: str, at_us: int) -> None:
         """Log that a kill or term step took effect, and schedule the restart if the step has a duration."""
         self._log.confirm_start(step, name, at_us)
-        if step.ms is not None or step.is_manual:
+        if step.duration_ms is not None or step.is_manual:
             self._keeping_down.setdefault(name, []).append(step)
-        if step.ms is not None:
-            self._later(step.ms, lambda: self._restart_when_due(step, name))
+        if step.duration_ms is not None:
+            self._call_later(step.duration_ms, lambda: self._restart_when_due(step, name))
 
     def _restart_when_due(self, step: FaultStep, name: str) -> None:
         """Restart the process at the end of a step, unless another step with a duration still keeps it down."""
         down = self._keeping_down.get(name, [])
         if step not in down:
             return
-        if any(other.ms is not None for other in down if other is not step):
+        if any(other.duration_ms is not None for other in down if other is not step):
             down.remove(step)
             self._log.confirm_end(step, name, now_ns() // 1_000)
         else:
@@ -172,8 +172,8 @@ class ProcessFaults:
             self._log.confirm_start(step, name, at_us)
         self._requested.pop(name, None)  # these were meant for the previous incarnation
 
-    def _take_requested(self, name: str, do: str) -> list[FaultStep]:
-        """Remove and return the process's unconfirmed steps of the fault type `do`."""
+    def _take_requested(self, name: str, fault_type: str) -> list[FaultStep]:
+        """Remove and return the process's unconfirmed steps of this fault type."""
         due = self._requested.get(name, [])
-        self._requested[name] = [step for step in due if step.fault.do != do]
-        return [step for step in due if step.fault.do == do]
+        self._requested[name] = [step for step in due if step.fault.do != fault_type]
+        return [step for step in due if step.fault.do == fault_type]

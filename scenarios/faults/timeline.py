@@ -28,7 +28,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from scenarios.faults.clocks import ClockFaults
-from scenarios.faults.links import LinkFaults, LinkInjector, values_of
+from scenarios.faults.links import LinkFaults, LinkInjector, selector_values
 from scenarios.faults.log import MANUAL_INDEX, FaultLog, FaultStep, build_steps
 from scenarios.faults.processes import ProcessFaults
 from scenarios.process_messages import Arm
@@ -54,25 +54,25 @@ def _trigger_of_step(step: FaultStep) -> tuple[object, ...]:
     """Return a key that is equal for steps that start together. Failpoint delays count as starting at time 0."""
     if step.fault.do == "delay":
         return (0.0, None, 1, 0.0)
-    return (step.at_ms, step.on, step.fault.nth, step.after_ms)
+    return (step.at_ms, step.trigger, step.fault.nth, step.after_ms)
 
 
 class Actuators(msgspec.Struct, frozen=True):
     """The callbacks through which a timeline acts on a run.
 
     Attributes:
-        send: Sends a signal to a process.
+        send_signal: Sends a signal to a process.
         restart: Starts a process again. Returns False if it is still running.
         injectors: The proxies and built-in clusters that apply link faults.
-        members: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
+        resolve_target: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
         skew: Sends a process its wall clock offset in milliseconds.
         arm: Arms a failpoint in a process.
     """
 
-    send: Callable[[str, signal.Signals], None]
+    send_signal: Callable[[str, signal.Signals], None]
     restart: Callable[[str], bool]
     injectors: tuple[LinkInjector, ...] = ()
-    members: Callable[[str], tuple[str, ...]] = _resolve_to_itself
+    resolve_target: Callable[[str], tuple[str, ...]] = _resolve_to_itself
     skew: Callable[[str, float], None] = _do_nothing
     arm: Callable[[str, Arm], None] = _do_nothing
 
@@ -88,9 +88,9 @@ class Timeline:
 
     Attributes:
         processes, links, clocks: The handlers of process, link and clock faults.
-        ask: In a manual run, the callback that prompts the user; otherwise None. It receives the steps that are due,
-            and the process that is waiting at their failpoint, or "". The answer must lead to `approve` or
-            `skip_steps`.
+        prompt_operator: In a manual run, the callback that prompts the user; otherwise None. It receives the steps
+            that are due, and the process that is waiting at their failpoint, or "". The answer must lead to `approve`
+            or `skip_steps`.
     """
 
     def __init__(
@@ -98,10 +98,10 @@ class Timeline:
     ) -> None:
         self._steps = build_steps(faults, settings, scale)
         self._by_index = {step.index: step for step in self._steps}
-        self._members = actuators.members
+        self._resolve_target = actuators.resolve_target
         self.arm_process = actuators.arm
         self.log = FaultLog(file)
-        self.processes = ProcessFaults(self.log, actuators.send, actuators.restart, self.call_later)
+        self.processes = ProcessFaults(self.log, actuators.send_signal, actuators.restart, self.call_later)
         self.clocks = ClockFaults(self.log, actuators.skew, self.call_later)
         self.links = LinkFaults(self.log, actuators.injectors, self.call_later)
         self._event_counts: Counter[tuple[str, str]] = Counter()  # by (event, process), across restarts
@@ -111,7 +111,7 @@ class Timeline:
         self._timers: set[asyncio.TimerHandle] = set()
         self._closed = False
         self._manual_count = 0
-        self.ask: Callable[[tuple[FaultStep, ...], str], None] | None = None
+        self.prompt_operator: Callable[[tuple[FaultStep, ...], str], None] | None = None
         self._prompted: set[FaultStep] = set()
         self._approved: set[FaultStep] = set()
 
@@ -119,10 +119,10 @@ class Timeline:
         """Create and register a step for a manual fault. `overrides` sets fields of the step."""
         self._manual_count += 1
         blank: dict[str, Any] = {
-            "on": None,
+            "trigger": None,
             "at_ms": None,
             "after_ms": 0.0,
-            "ms": None,
+            "duration_ms": None,
             "delay_ms": 0.0,
             "jitter_ms": 0.0,
         }
@@ -130,14 +130,16 @@ class Timeline:
         self._by_index[step.index] = step
         return step
 
-    def arm_manually(self, event: str, process: str, do: FaultType, ms: float | None) -> Arm:
+    def arm_manually(self, event: str, process: str, fault_type: FaultType, duration_ms: float | None) -> Arm:
         """Create a manual step for the next hit of the failpoint `event`, and return its `Arm` message.
 
-        The step stays armed if `process` restarts first. `do` is the fault type, and `ms` is its duration, if any.
+        The step stays armed if `process` restarts first. `duration_ms` is None for a fault that is never undone.
         """
         nth = self._event_counts[event, process] + 1
         step = self.create_manual_step(
-            Fault(do=do, target=process, on=MANUAL_TRIGGER, nth=nth), on=Trigger("failpoint", event, process), ms=ms
+            Fault(do=fault_type, target=process, on=MANUAL_TRIGGER, nth=nth),
+            trigger=Trigger("failpoint", event, process),
+            duration_ms=duration_ms,
         )
         self._steps = (*self._steps, step)
         arm = self._arm(step)
@@ -175,13 +177,13 @@ class Timeline:
         arms = (
             self._arm(step)
             for step in self._steps
-            if step.on and step.on.kind == "failpoint" and step.on.process == process
+            if step.trigger and step.trigger.kind == "failpoint" and step.trigger.process == process
         )
         return [arm for arm in arms if arm is not None]
 
     def _arm(self, step: FaultStep) -> Arm | None:
         """Build the `Arm` message for the remaining hits of a failpoint step, or None if there is nothing to arm."""
-        assert step.on is not None
+        assert step.trigger is not None
         fault = step.fault
         nth = step.fault.nth
         if fault.do == "delay" and self._needs_decision(step):
@@ -189,19 +191,21 @@ class Timeline:
         for field, values in fault.where.items():
             left = {value: fault.hits - self._hits[step.index, value] for value in values}
             left = {value: count for value, count in left.items() if count > 0}
-            return (
-                Arm(step.on.event, fault.do, 1, fault.hold, step.index, step.ms or 0.0, field, left) if left else None
-            )
-        nth -= self._event_counts[step.on.event, step.on.process]
-        do = "pause" if self._needs_decision(step) else fault.do
-        return Arm(step.on.event, do, nth, fault.hold, step.index, step.ms or 0.0) if nth > 0 else None
+            if not left:
+                return None
+            return Arm(step.trigger.event, fault.do, 1, fault.hold, step.index, step.duration_ms or 0.0, field, left)
+        nth -= self._event_counts[step.trigger.event, step.trigger.process]
+        fault_type = "pause" if self._needs_decision(step) else fault.do
+        if nth <= 0:
+            return None
+        return Arm(step.trigger.event, fault_type, nth, fault.hold, step.index, step.duration_ms or 0.0)
 
     def on_trace_event(self, event: str, process: str) -> None:
         """Count a trace event and start the steps that it triggers."""
         self._event_counts[event, process] += 1
         for step in self._steps:
-            on = step.on
-            if on is None or on.kind != "trace" or (on.event, on.process) != (event, process):
+            trigger = step.trigger
+            if trigger is None or trigger.kind != "trace" or (trigger.event, trigger.process) != (event, process):
                 continue
             if step.fault.nth == self._event_counts[event, process]:
                 self._begin_after(step, step.after_ms)
@@ -213,8 +217,8 @@ class Timeline:
         """
         step = self._by_index[index]
         self._hits[index, value] += 1
-        if self.ask is not None and self._needs_decision(step):
-            self.ask((step,), process)
+        if self.prompt_operator is not None and self._needs_decision(step):
+            self.prompt_operator((step,), process)
         elif step.fault.do == "delay":
             self.log.log_hit(step, value, now_ns() // 1_000)
         else:
@@ -231,10 +235,10 @@ class Timeline:
         """Start a step that is due, or first ask the user about it and the steps that start with it."""
         if self._closed or step in self._prompted:
             return
-        if self.ask is not None and self._needs_decision(step):
+        if self.prompt_operator is not None and self._needs_decision(step):
             together = tuple(other for other in self._steps if _trigger_of_step(other) == _trigger_of_step(step))
             self._prompted.update(together)
-            self.ask(together, "")
+            self.prompt_operator(together, "")
         else:
             self._start_or_retry(step)
 
@@ -242,10 +246,10 @@ class Timeline:
         """Run a step that the user approved. `process` is the one waiting at the step's failpoint, if any."""
         self._approved.add(step)
         if step.fault.do == "delay":
-            assert step.on is not None
+            assert step.trigger is not None
             arm = self._arm(step)
             assert arm is not None
-            self.arm_process(step.on.process, arm)
+            self.arm_process(step.trigger.process, arm)
         elif process:
             self.processes.begin(step, (process,))
         else:
@@ -253,7 +257,7 @@ class Timeline:
 
     def _needs_decision(self, step: FaultStep) -> bool:
         """Return whether the user must approve the step first."""
-        return self.ask is not None and not step.is_manual and step not in self._approved
+        return self.prompt_operator is not None and not step.is_manual and step not in self._approved
 
     def skip_steps(self, steps: Iterable[FaultStep]) -> None:
         """Cancel steps that the user declined."""
@@ -268,20 +272,20 @@ class Timeline:
 
     def _dispatch(self, step: FaultStep) -> None:
         if step.fault.do == "skew":
-            self.clocks.begin(step, self._members(step.fault.target))
+            self.clocks.begin(step, self._resolve_target(step.fault.target))
             return
         if step.fault.do not in LINK_FAULTS:
-            self.processes.begin(step, self._members(step.fault.target))
+            self.processes.begin(step, self._resolve_target(step.fault.target))
             return
-        sides = parse_link_target(step.fault.target)
-        assert sides is not None
-        self.links.begin(step, crossing_pairs(sides, self._members))
+        link_target = parse_link_target(step.fault.target)
+        assert link_target is not None
+        self.links.begin(step, crossing_pairs(link_target, self._resolve_target))
 
     # ---- reports from link injectors
 
-    def applied(self, injector: str, version: int) -> None:
+    def on_rules_applied(self, injector: str, version: int) -> None:
         """Handle an acknowledgement that the proxy or cluster `injector` has applied this version of the link rules."""
-        self.links.applied(injector, version, now_ns() // 1_000)
+        self.links.on_rules_applied(injector, version, now_ns() // 1_000)
 
     def on_response_fault(self, index: int, value: str) -> None:
         """Log that a proxy dropped or held a response for step `index`. End a manual step after its last response.
@@ -292,7 +296,7 @@ class Timeline:
         self.log.log_hit(step, value, now_ns() // 1_000)
         self._hits[index, value] += 1
         if step.fault.on == MANUAL_TRIGGER and all(
-            self._hits[index, selected] >= step.fault.hits for selected in values_of(step.fault)
+            self._hits[index, selected] >= step.fault.hits for selected in selector_values(step.fault)
         ):
             self.links.end(step)  # all requested hits have occurred
 

@@ -136,7 +136,7 @@ class Process:
         self._skew_us = 0
         self._records = Path(start.records_dir)
         self._connection = connection
-        on_lost_record(lambda why: self.send_to_runner(RecordLost(self.name, why)))
+        on_lost_record(lambda reason: self.send_to_runner(RecordLost(self.name, reason)))
         self._trace = LineFile(self._records / "trace" / f"{self.name}.jsonl")
         self._routes = start.routes
         self.failpoints = Failpoints(

@@ -1,7 +1,8 @@
 """Loads the workload module and the oracle of a pack, and reports errors in them with their file and line.
 
-The workload module (`workload.py`, or `play.py`) is optional unless a process uses `$workload`. The oracle
-(`oracle.py`) defines `check`, or `judge`.
+A pack holds incidents outside the installation. The workload module (`workload.py`, or `play.py`) generates a run's
+input, and is optional unless a process uses `$workload`. The oracle (`oracle.py`) finds the violations in a finished
+run's records, with a function named `check`, or `judge`.
 """
 
 from __future__ import annotations

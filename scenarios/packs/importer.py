@@ -1,6 +1,7 @@
 """Imports the Python modules of a pack, as a package with a name that is unique to its directory.
 
-A module imports its siblings with either `import pool` or `from . import pool`.
+A pack holds incidents outside the installation. One of its modules imports a sibling with either `import pool` or
+`from . import pool`.
 
 Invariants:
 - A pack's directory is never added to `sys.path`. Its modules cannot shadow those of faultline or of another pack.

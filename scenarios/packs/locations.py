@@ -1,4 +1,4 @@
-"""Formats paths and exceptions of pack code for error messages."""
+"""Formats paths and exceptions for errors in the code of a pack (an incident outside the installation)."""
 
 from __future__ import annotations
 

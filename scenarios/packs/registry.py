@@ -1,5 +1,7 @@
 """Records which packs this process may load: those named on the command line, and those in configured directories.
 
+A pack holds incidents outside the installation. Loading one runs its Python code, so the user must allow it.
+
 Invariants:
 - Only the command line and the user's configuration add to the registry. Run directories, drill results and
   checkpoints store a slug and never a path, so they cannot cause a pack to be loaded.

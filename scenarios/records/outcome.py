@@ -29,9 +29,9 @@ def format_incident_number(number: int) -> str:
     return f"{number:02}" if number else "--"
 
 
-def fault_name(do: str) -> str:
-    """Return the display name of a fault's stored `do` value."""
-    return _FAULT_NAMES.get(do, do)
+def fault_name(fault_type: str) -> str:
+    """Return the display name of a stored fault type, such as "partition" for "cut"."""
+    return _FAULT_NAMES.get(fault_type, fault_type)
 
 
 class Evidence(msgspec.Struct, frozen=True):
@@ -141,8 +141,8 @@ class Outcome(msgspec.Struct, frozen=True):
     def format_manual_actions(self) -> tuple[str, ...]:
         """Return the manual actions for display, with repeats collapsed into a count."""
         actions = (
-            fault_name(do) + space + target
-            for do, space, target in (action.partition(" ") for action in self.manual_action_log)
+            fault_name(fault_type) + space + target
+            for fault_type, space, target in (action.partition(" ") for action in self.manual_action_log)
         )
         return tuple(f"{action} ×{times}" if times > 1 else action for action, times in Counter(actions).items())
 

@@ -35,12 +35,12 @@ def in_use(run_dir: Path) -> Iterator[None]:
         os.close(descriptor)
 
 
-def prune(runs: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES_MAX) -> list[Path]:
+def prune(runs_dir: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES_MAX) -> list[Path]:
     """Delete the run directories beyond the newest `kept_max` or `kept_bytes_max`, and return their paths."""
     count = 0
     size = 0
     removed = []
-    for run_dir in sorted(_run_dirs(runs), key=lambda path: path.name, reverse=True):
+    for run_dir in sorted(_run_dirs(runs_dir), key=lambda path: path.name, reverse=True):
         count = count + 1
         size = size + _size(run_dir)
         if (count > kept_max or size > kept_bytes_max) and _remove(run_dir):
@@ -48,9 +48,11 @@ def prune(runs: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES
     return removed
 
 
-def _run_dirs(runs: Path) -> list[Path]:
+def _run_dirs(runs_dir: Path) -> list[Path]:
     return [
-        path for path in runs.iterdir() if _RUN_DIR_NAME.match(path.name) and path.is_dir() and not path.is_symlink()
+        path
+        for path in runs_dir.iterdir()
+        if _RUN_DIR_NAME.match(path.name) and path.is_dir() and not path.is_symlink()
     ]
 
 

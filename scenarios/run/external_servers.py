@@ -27,7 +27,9 @@ from scenarios.spec.model import BUILTIN_CLUSTER_KINDS, IncidentSpec, condition_
 Urls = Mapping[str, tuple[str, ...]]
 
 
-def probe_external_servers(spec: IncidentSpec, urls: Urls, runs: Iterable[Mapping[str, str]], scale: float) -> float:
+def probe_external_servers(
+    spec: IncidentSpec, urls: Urls, settings_per_run: Iterable[Mapping[str, str]], scale: float
+) -> float:
     """Check the servers for runs with these settings, and return the time scale that the runs must use.
 
     etcd grants leases in whole seconds and has a minimum TTL. With a shorter lease in the incident, a lock would
@@ -36,12 +38,12 @@ def probe_external_servers(spec: IncidentSpec, urls: Urls, runs: Iterable[Mappin
     Raise `UsageError` as `check_external_servers` does, and `EnvironmentFailed` if a server is unreachable or rejects
     the connection.
     """
-    runs = list(runs)
-    for settings in runs:
+    settings_per_run = list(settings_per_run)
+    for settings in settings_per_run:
         check_external_servers(spec, settings, urls)
     used = {
         name: backend
-        for settings in runs
+        for settings in settings_per_run
         for name, backend in needed_backends(spec.backends, settings).items()
         if name in urls
     }
@@ -62,7 +64,7 @@ def probe_external_servers(spec: IncidentSpec, urls: Urls, runs: Iterable[Mappin
         (
             _scale_for_leases(spec.backends[name], settings, scale, min_ttl_ms[name])
             for name in min_ttl_ms
-            for settings in runs
+            for settings in settings_per_run
         ),
         default=scale,
     )
@@ -144,11 +146,11 @@ def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) ->
 def _targets_servers(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
     """Return whether the fault targets one of the servers, or a link between two of them."""
 
-    def members(word: str) -> tuple[str, ...]:
+    def resolve_target(word: str) -> tuple[str, ...]:
         return servers if word.partition(".")[0] == name else (word,)
 
     if fault.do not in LINK_FAULTS:
-        return not {*members(fault.target)}.isdisjoint(servers)
-    sides = parse_link_target(fault.target)
-    assert sides is not None, "the spec was validated"
-    return any(a in servers and b in servers for a, b in crossing_pairs(sides, members))
+        return not {*resolve_target(fault.target)}.isdisjoint(servers)
+    link_target = parse_link_target(fault.target)
+    assert link_target is not None, "the spec was validated"
+    return any(a in servers and b in servers for a, b in crossing_pairs(link_target, resolve_target))

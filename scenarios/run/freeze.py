@@ -57,7 +57,7 @@ class RunFreezer:
 
     Args:
         options: None for a run that cannot be frozen.
-        timeline: Schedules the run's faults. In a manual run, it calls `ask` when one is due.
+        timeline: Schedules the run's faults. In a manual run, it calls `prompt_operator` when one is due.
         execute: Executes an operator's command line.
         record_phase: Records a phase change: `record_phase(phase, **fields)`.
     """
@@ -99,7 +99,7 @@ class RunFreezer:
         install_clock(self._clock_writer)
         self._processes.use_clock(self._clock_writer)
         if self._asks_operator:
-            self._timeline.ask = self.ask
+            self._timeline.prompt_operator = self.prompt_operator
 
     def frozen_ns(self) -> int:
         """Return how long the current freeze has lasted, or 0."""
@@ -110,7 +110,7 @@ class RunFreezer:
         """Whether a question is open."""
         return bool(self._steps)
 
-    def ask(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
+    def prompt_operator(self, steps: tuple[FaultStep, ...], process: str = "") -> None:
         """Ask the operator whether to inject these steps. Steps that are due together form one question.
 
         `process` is the process that stops itself at the steps' failpoint, if there is one. A fault that affects one
@@ -131,7 +131,7 @@ class RunFreezer:
         if first:
             self._freeze()
         pending_faults = [
-            {"do": step.fault.do, "target": step.fault.target, "ms": step.ms, "why": step.fault.why}
+            {"do": step.fault.do, "target": step.fault.target, "ms": step.duration_ms, "why": step.fault.reason}
             for step, _ in self._steps
         ]
         self._record_phase("stands", asks=pending_faults)
@@ -235,4 +235,4 @@ class RunFreezer:
 
 def _fault_identity(step: FaultStep) -> tuple[str, str, str]:
     """Return a key that is equal for all steps of a fault that affects several processes one after another."""
-    return (step.fault.do, step.fault.on, step.fault.why)
+    return (step.fault.do, step.fault.on, step.fault.reason)

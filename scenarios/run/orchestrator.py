@@ -57,12 +57,12 @@ class RunEnvironment(msgspec.Struct, frozen=True):
     """The directories, servers and proxies that were prepared for a run.
 
     Attributes:
-        records: The directory for the records, which is kept after the run.
-        work: The private working directory, which is removed.
+        records_dir: The directory for the records, which is kept after the run.
+        work_dir: The private working directory, which is removed.
     """
 
-    records: Path
-    work: Path
+    records_dir: Path
+    work_dir: Path
     servers: Servers
     proxies: Proxies
 
@@ -114,8 +114,8 @@ class Orchestrator:
         self._task: asyncio.Task[Any] | None = None
         self._state_changed = asyncio.Event()
         self._processes = Processes(
-            environment.work,
-            environment.records / "log",
+            environment.work_dir,
+            environment.records_dir / "log",
             supervisor,
             self._handle_message,
             self._receive_report,
@@ -141,8 +141,8 @@ class Orchestrator:
             self._timeline.links,
             self._timeline.create_manual_step,
             self._resolve_target,
-            environment.proxies.streams,
-            environment.proxies.calls,
+            environment.proxies.stream_links,
+            environment.proxies.rpc_links,
         )
         self._manual_faults = ManualFaults(
             self._timeline, links, {proc.name for proc in spec.processes}, self._processes.send, self._change_setting
@@ -295,10 +295,10 @@ class Orchestrator:
             settings=self._settings,
             seed=zlib.crc32(f"{self._params.seed}/{name}".encode()),
             control_socket=self._processes.control_path,
-            records_dir=str(environment.records),
-            work_dir=str(environment.work),
+            records_dir=str(environment.records_dir),
+            work_dir=str(environment.work_dir),
             backends=environment.proxies.urls(name, environment.servers.urls),
-            key_prefix=f"faultline:{environment.records.name}:",
+            key_prefix=f"faultline:{environment.records_dir.name}:",
             routes=environment.proxies.routes(name),
             clock=self.freezer.clock,
             scale=self._params.scale,
@@ -319,7 +319,7 @@ class Orchestrator:
         return True
 
     def _on_rules_applied(self, injector: str, version: int) -> None:
-        self._timeline.applied(injector, version)
+        self._timeline.on_rules_applied(injector, version)
         self._state_changed.set()
 
     # ---- operator commands ------------------------------------------------------------------------------------------
@@ -436,13 +436,13 @@ class Orchestrator:
             case control.FailpointFired(name=name, step=step, value=value):
                 self._timeline.on_failpoint(name, step, value)
             case control.RulesApplied(name=name, version=version):
-                self._timeline.applied(name, version)
+                self._timeline.on_rules_applied(name, version)
             case control.ResponseIntercepted(step=step, value=value):
                 self._timeline.on_response_fault(step, value)
             case control.Done(name=name):
                 self._done.add(name)
-            case control.RecordLost(why=why):
-                self._fail(why)
+            case control.RecordLost(reason=reason):
+                self._fail(reason)
         self._state_changed.set()
 
     def _handle_trace_event(self, event: str, name: str) -> None:
@@ -483,13 +483,13 @@ class Orchestrator:
             case Exited(name=name) if not (faults.exit_pending(name) or 0 < self._ended_ns < report.at_us * 1_000):
                 # The exit happened during the run but was reported after it. List it without changing the verdict.
                 self._unexpected_exits.append(self._processes.unexpected_exit(report))
-            case Refused(name=name, reason=why):
-                self._fail(f"{name} could not be started: {why}")
+            case Refused(name=name, reason=reason):
+                self._fail(f"{name} could not be started: {reason}")
             case _:
                 pass
         self._state_changed.set()
 
-    def _fail(self, why: str) -> None:
+    def _fail(self, reason: str) -> None:
         """Mark the run as failed, which ends it. Only the first reason is kept."""
-        self._failure = self._failure or why
+        self._failure = self._failure or reason
         self._state_changed.set()

@@ -41,9 +41,9 @@ class Processes:
     """Starts, signals and exchanges messages with the processes of a run.
 
     Args:
-        work: The run's private directory, which holds the control socket.
-        logs: The directory for each process's output.
-        log: The file `supervisor.jsonl`.
+        work_dir: The run's private directory, which holds the control socket.
+        log_dir: The directory for each process's output.
+        supervisor_log: The file `supervisor.jsonl`.
         on_message: Called with each message from a process.
         on_report: Called with each state change that the kernel reports.
         on_lost: Called with the reason if all processes are lost.
@@ -51,16 +51,16 @@ class Processes:
 
     def __init__(
         self,
-        work: Path,
-        logs: Path,
-        log: LineFile,
+        work_dir: Path,
+        log_dir: Path,
+        supervisor_log: LineFile,
         on_message: Callable[[ProcessMessage], None],
         on_report: Callable[[Report], None],
         on_lost: Callable[[str], None],
     ) -> None:
-        self._work = work
-        self._logs = logs
-        self._log = log
+        self._work_dir = work_dir
+        self._log_dir = log_dir
+        self._supervisor_log = supervisor_log
         self._on_message = on_message
         self._on_report = on_report
         self._on_lost = on_lost
@@ -80,11 +80,11 @@ class Processes:
 
     @property
     def control_path(self) -> str:
-        return str(self._work / "control.sock")
+        return str(self._work_dir / "control.sock")
 
     async def open(self, zygote_pid: int, channel: socket.socket) -> None:
         """Connect to the zygote, and start listening on the control socket."""
-        children = ProcessOwner(zygote_pid, channel, self._work / "log" / "zygote.log")
+        children = ProcessOwner(zygote_pid, channel, self._work_dir / "log" / "zygote.log")
         await children.connect(self._receive_report, lambda: self._on_lost(ZYGOTE_GONE))
         self._children = children
         self._server = await asyncio.get_running_loop().create_unix_server(lambda: _Connection(self), self.control_path)
@@ -101,7 +101,7 @@ class Processes:
 
     def log_path(self, name: str) -> Path:
         """Return the file that holds the process's standard output and error."""
-        return self._logs / f"{name}.log"
+        return self._log_dir / f"{name}.log"
 
     def unexpected_exit(self, exited: Exited) -> UnexpectedExit:
         """Build the record of an exit that no fault caused."""
@@ -116,10 +116,12 @@ class Processes:
         """Describe an unexpected exit as the rest of a sentence that begins with the process name."""
         if status < 0:
             return f"was killed by {signal_name(-status)}, which was not an injected fault"
-        log = self.log_path(name)
+        log_path = self.log_path(name)
         try:
-            lines = log.read_bytes()[-_LAST_LINE_BYTES:].decode("utf-8", "replace").split("\n")
-            fallback = "its log is empty" if shutil.disk_usage(log).free else f"no space left in {self._logs.parent}"
+            lines = log_path.read_bytes()[-_LAST_LINE_BYTES:].decode("utf-8", "replace").split("\n")
+            fallback = (
+                "its log is empty" if shutil.disk_usage(log_path).free else f"no space left in {self._log_dir.parent}"
+            )
         except OSError as error:
             return f"exited with status {status}; cannot read its log: {error.strerror}"
         return f"exited with status {status}: {next((line for line in reversed(lines) if line.strip()), fallback)}"
@@ -245,7 +247,7 @@ class Processes:
         self._on_report(report)
 
     def _write(self, at_us: int, event: str, name: str, **fields: int) -> None:
-        self._log.write({"mono_ns": at_us * 1_000, "event": event, "process": name, **fields})
+        self._supervisor_log.write({"mono_ns": at_us * 1_000, "event": event, "process": name, **fields})
 
 
 class _Connection(FramedConnection[ProcessMessage]):

@@ -67,14 +67,14 @@ class Proxies:
         return {name: servers for name, servers in self._groups.items() if name in proxied}
 
     @property
-    def streams(self) -> frozenset[Pair]:
+    def stream_links(self) -> frozenset[Pair]:
         """The links that carry byte streams to a server, rather than RPCs (`scenarios.kit.rpc`)."""
         return frozenset(
             pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.link_proxy.pairs
         )
 
     @property
-    def calls(self) -> frozenset[Pair]:
+    def rpc_links(self) -> frozenset[Pair]:
         """The (caller, callee) links that carry RPCs between incident processes."""
         return frozenset(
             (proxy.link_proxy.src, proxy.link_proxy.dst) for proxy in self._proxies.values() if proxy.args["calls"]
@@ -122,7 +122,7 @@ def prepare_proxies(
     params: RunParams,
     groups: Groups,
     urls: Groups,
-    work: Path,
+    work_dir: Path,
     stack: ExitStack,
     peers: Groups | None = None,
 ) -> Proxies:
@@ -131,7 +131,7 @@ def prepare_proxies(
     Args:
         groups: The server names of each backend.
         urls: The server URLs of each backend that the run needs.
-        work: The run's private directory, which holds the Unix sockets.
+        work_dir: The run's private directory, which holds the Unix sockets.
         stack: Releases the ports when it closes.
         peers: By backend, the addresses on which its servers listen for each other. Each address gets a proxy. Only
             backends that cannot inject link faults themselves are listed.
@@ -161,7 +161,7 @@ def prepare_proxies(
     )
     return Proxies(
         (
-            _build_proxy(link_proxy, port_by_proxy, peers if link_proxy.cluster_members else urls, params, work)
+            _build_proxy(link_proxy, port_by_proxy, peers if link_proxy.cluster_members else urls, params, work_dir)
             for link_proxy in link_proxies
         ),
         servers,
@@ -174,7 +174,7 @@ def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) ->
 
 
 def _build_proxy(
-    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: Groups, params: RunParams, work: Path
+    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: Groups, params: RunParams, work_dir: Path
 ) -> Proxy:
     """Build a proxy's process arguments: for RPC between two processes, or for a byte stream to a server."""
     delay_ms, jitter_ms = (
@@ -188,8 +188,8 @@ def _build_proxy(
             {
                 **args,
                 "calls": True,
-                "listen": str(work / f"{link_proxy.name}.sock"),
-                "target": str(work / f"{link_proxy.dst}.sock"),
+                "listen": str(work_dir / f"{link_proxy.name}.sock"),
+                "target": str(work_dir / f"{link_proxy.dst}.sock"),
             },
         )
     port = port_by_proxy[link_proxy.name]
@@ -201,7 +201,9 @@ def _build_proxy(
             "so the address must be HOST:PORT without TLS"
         )
     if link_proxy.cluster_members:
-        args["callers"] = {caller: str(pid_file(work / link_proxy.backend, caller)) for caller in link_proxy.callers}
+        args["callers"] = {
+            caller: str(pid_file(work_dir / link_proxy.backend, caller)) for caller in link_proxy.callers
+        }
     return Proxy(
         link_proxy,
         {**args, "calls": False, "listen": port, "target": f"{target.hostname}:{target.port}"},

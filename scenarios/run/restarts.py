@@ -18,11 +18,11 @@ class ServerRestarts:
     """Schedules restarts. `delays_ms` holds each server's delays, and `restart` starts a server that is not running."""
 
     def __init__(
-        self, delays_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: CallLater
+        self, delays_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], call_later: CallLater
     ) -> None:
         self._delays_ms = delays_ms
         self._restart = restart
-        self._call_later = later
+        self._call_later = call_later
         self._consecutive_exits: Counter[str] = Counter()
         self._pending: dict[str, object] = {}
 

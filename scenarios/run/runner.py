@@ -70,7 +70,7 @@ class UiProcess(msgspec.Struct, frozen=True):
 
 
 # Computes and stores the verdict, given why the run failed ("" if it did not) and the unexpected exits.
-Conclude = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]
+StoreVerdict = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]
 
 
 def choose_seed(seed: int | None) -> int:
@@ -78,15 +78,15 @@ def choose_seed(seed: int | None) -> int:
     return 1 + secrets.randbelow(0xFFFF) if seed is None else seed
 
 
-def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | None = None) -> Outcome:
-    """Run an incident, check its records and write the verdict, in a new directory under `runs`.
+def run(incident: Incident, options: RunOptions, runs_dir: Path, ui: UiProcess | None = None) -> Outcome:
+    """Run an incident, check its records and write the verdict, in a new directory under `runs_dir`.
 
     Raise `UsageError` for invalid options, and `EnvironmentFailed` if the machine or a server cannot support the run.
 
     This forks, so call it while the process has one thread and no event loop.
     """
     spec = incident.spec
-    rundir.require_utf8(runs)
+    rundir.require_utf8(runs_dir)
     check_limits(spec.slug, files=_OPEN_FILES_MIN, processes=_PROCESSES_MIN)
     settings = resolve_settings(spec, options.variant, options.settings)
     urls = check_urls(spec.backends, options.backends, spec.slug)
@@ -97,12 +97,12 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
     workload = [] if "workload" in options.without else incident.workload_module.workload(random.Random(params.seed))
     unchanged = not options.without and not options.is_manual and settings == spec.variant_settings(options.variant)
     label = options.variant if unchanged else options.variant + _CHANGED_SUFFIX
-    records = _create_records_dir(runs, f"{spec.slug}-{label}")
-    with in_use(records):
-        prune(runs)
-        write_version(records)
-        write_atomically(records / "params.json", msgspec.json.encode(params) + b"\n")
-        write_atomically(records / "truth.json", msgspec.json.encode({"workload": workload}) + b"\n")
+    records_dir = _create_records_dir(runs_dir, f"{spec.slug}-{label}")
+    with in_use(records_dir):
+        prune(runs_dir)
+        write_version(records_dir)
+        write_atomically(records_dir / "params.json", msgspec.json.encode(params) + b"\n")
+        write_atomically(records_dir / "truth.json", msgspec.json.encode({"workload": workload}) + b"\n")
         spec = spec_for_settings(spec, settings)
         if "faults" in options.without:
             spec = without_faults(spec)
@@ -110,12 +110,14 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
             spec = _with_pack_modules(spec, incident.pack)
         began_s = time.monotonic()
 
-        def conclude(failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
-            return _compute_and_store_verdict(incident, records, round(time.monotonic() - began_s, 3), failed, exits)
+        def store_verdict(run_error: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
+            return _compute_and_store_verdict(
+                incident, records_dir, round(time.monotonic() - began_s, 3), run_error, exits
+            )
 
         processes = {proc.name for proc in spec.processes}
         failpoints = tuple(name for name in failpoints_of(incident.spec.faults) if name.partition("@")[2] in processes)
-        return _run_processes(spec, params, workload, urls, records, conclude, ui, failpoints, options)
+        return _run_processes(spec, params, workload, urls, records_dir, store_verdict, ui, failpoints, options)
 
 
 def _with_pack_modules(spec: IncidentSpec, pack: Path) -> IncidentSpec:
@@ -125,28 +127,30 @@ def _with_pack_modules(spec: IncidentSpec, pack: Path) -> IncidentSpec:
 
 
 def _compute_and_store_verdict(
-    incident: Incident, records: Path, duration_s: float, failed: str, exits: tuple[UnexpectedExit, ...]
+    incident: Incident, records_dir: Path, duration_s: float, run_error: str, exits: tuple[UnexpectedExit, ...]
 ) -> Outcome:
     """Compute and store the verdict. If an operator changed the run, add `-changed` to the name of its directory."""
     try:
-        outcome = compute_verdict(incident, records, duration_s, failed, exits)
+        outcome = compute_verdict(incident, records_dir, duration_s, run_error, exits)
     except RecordsDamaged as damage:  # even the parameters are unreadable, so the directory was removed from outside
-        raise EnvironmentFailed(f"{records}/{damage}") from None
-    if outcome.manual_action_log and not records.name.endswith(_CHANGED_SUFFIX):
-        records = records.rename(records.with_name(records.name + _CHANGED_SUFFIX))
-        outcome = msgspec.structs.replace(outcome, run_dir=str(records))
+        raise EnvironmentFailed(f"{records_dir}/{damage}") from None
+    if outcome.manual_action_log and not records_dir.name.endswith(_CHANGED_SUFFIX):
+        records_dir = records_dir.rename(records_dir.with_name(records_dir.name + _CHANGED_SUFFIX))
+        outcome = msgspec.structs.replace(outcome, run_dir=str(records_dir))
     try:
-        write_verdict(records, outcome)
-    except EnvironmentFailed as failed:  # the records are complete, so the verdict is still valid
-        return msgspec.structs.replace(outcome, write_error=str(failed))
+        write_verdict(records_dir, outcome)
+    except EnvironmentFailed as error:  # the records are complete, so the verdict is still valid
+        return msgspec.structs.replace(outcome, write_error=str(error))
     return outcome
 
 
-def _create_records_dir(runs: Path, label: str) -> Path:
+def _create_records_dir(runs_dir: Path, label: str) -> Path:
     """Create a directory for the run's records, with a name that sorts by time."""
     while True:
         now_s = time.time()
-        path = runs / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(now_s))}.{int(now_s * 1000) % 1000:03d}-{label}"
+        path = (
+            runs_dir / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(now_s))}.{int(now_s * 1000) % 1000:03d}-{label}"
+        )
         try:
             path.mkdir(mode=0o700, parents=True)
             (path / "log").mkdir(mode=0o700)
@@ -162,8 +166,8 @@ def _run_processes(
     params: RunParams,
     workload: Any,
     urls: dict[str, tuple[str, ...]],
-    records: Path,
-    conclude: Conclude,
+    records_dir: Path,
+    store_verdict: StoreVerdict,
     ui: UiProcess | None,
     failpoints: tuple[str, ...],
     options: RunOptions,
@@ -172,41 +176,41 @@ def _run_processes(
     with ExitStack() as stack:
         base = rundir.base_dir(purpose="incidents")
         rundir.remove_stale(base)
-        work = rundir.create_run_dir(base)
-        stack.enter_context(remove_on_exit(work.path))
-        stack.callback(work.close)
+        work_dir = rundir.create_run_dir(base)
+        stack.enter_context(remove_on_exit(work_dir.path))
+        stack.callback(work_dir.close)
         waits = options.waits_for_go and ui is not None
         freeze_options = (
-            FreezeOptions(str(work.path / "clock"), options.answers, options.is_manual)
+            FreezeOptions(str(work_dir.path / "clock"), options.answers, options.is_manual)
             if options.is_manual or waits
             else None
         )
         if freeze_options is not None:
             lab_clock.create_clock_page(freeze_options.clock)
-        traces = Traces(records / "trace")
+        traces = Traces(records_dir / "trace")
         stack.callback(traces.close)
         servers = prepare_servers(
             spec.backends,
             params,
             urls,
-            work.path,
+            work_dir.path,
             traces.write,
             stack,
             freeze_options.clock if freeze_options is not None else "",
         )
         groups = {name: server_names(name, backend) for name, backend in spec.backends.items()}
-        links = proxies.prepare_proxies(spec.links, params, groups, servers.urls, work.path, stack, servers.peers)
+        links = proxies.prepare_proxies(spec.links, params, groups, servers.urls, work_dir.path, stack, servers.peers)
         apps = [*([proxies.PROXY_APP] if links.names else []), *(proc.module for proc in spec.processes)]
         modules = (
             "scenarios.kit.process",
             *dict.fromkeys(f"scenarios.{app}" for app in apps),
             *preloads(spec.backends),
         )
-        zygote_pid, channel = fork_zygote(modules, str(work.path / "log" / "zygote.log"))
-        logs = [LineFile(records / f"{name}.jsonl") for name in ("supervisor", "faults", "phases")]
+        zygote_pid, channel = fork_zygote(modules, str(work_dir.path / "log" / "zygote.log"))
+        logs = [LineFile(records_dir / f"{name}.jsonl") for name in ("supervisor", "faults", "phases")]
         for log in logs:
             stack.callback(log.close)
-        environment = RunEnvironment(records, work.path, servers, links)
+        environment = RunEnvironment(records_dir, work_dir.path, servers, links)
         orchestrator = Orchestrator(
             spec,
             params,
@@ -220,14 +224,16 @@ def _run_processes(
             waits_for_go=waits,
         )
         server = RunAttachServer(
-            work.path,
-            records,
-            describe_run(spec, params, records, workload, failpoints),
+            work_dir.path,
+            records_dir,
+            describe_run(spec, params, records_dir, workload, failpoints),
             orchestrator.execute,
             orchestrator.freezer.frozen_ns,
         )
         try:
-            return asyncio.run(_run_and_serve(orchestrator, zygote_pid, channel, server, conclude, records, ui))
+            return asyncio.run(
+                _run_and_serve(orchestrator, zygote_pid, channel, server, store_verdict, records_dir, ui)
+            )
         except asyncio.CancelledError:
             raise KeyboardInterrupt from None
 
@@ -237,21 +243,21 @@ async def _run_and_serve(
     zygote_pid: int,
     channel: socket.socket,
     server: RunAttachServer,
-    conclude: Conclude,
-    records: Path,
+    store_verdict: StoreVerdict,
+    records_dir: Path,
     ui: UiProcess | None,
 ) -> Outcome:
     """Run the incident while serving attached clients. Send all records before the verdict, which may move them."""
     await server.open()
     if ui is not None:
         asyncio.get_running_loop().add_reader(ui.pipe_fd, _on_ui_pipe_readable, ui.pipe_fd, orchestrator.interrupt)
-        ui.send_accepted(Accepted(server.path, str(records)))
+        ui.send_accepted(Accepted(server.path, str(records_dir)))
     try:
-        failed = await orchestrator.run(zygote_pid, channel)
+        run_error = await orchestrator.run(zygote_pid, channel)
         await server.send_remaining_records()
     finally:
         server.close()
-    outcome = conclude(failed, orchestrator.unexpected_exits)
+    outcome = store_verdict(run_error, orchestrator.unexpected_exits)
     await server.end(RunFinished(outcome))
     return outcome
 

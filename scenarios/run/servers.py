@@ -32,7 +32,7 @@ from scenarios.spec.backends import Backend, needed_backends, server_names, serv
 from scenarios.spec.links import LinkRule, Pair
 from scenarios.spec.model import condition_holds
 
-# Backend name -> its server URLs. In a `--backend` option (`given`), a program name may replace the URLs.
+# Backend name -> its server URLs. In the `--backend` options, a program name may replace the URLs.
 Urls = Mapping[str, tuple[str, ...]]
 
 
@@ -43,24 +43,24 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
     them. A backend that the run's settings do not need is accepted and not used.
     """
     found: dict[str, tuple[str, ...]] = {}
-    for name, given in urls.items():
+    for name, option_values in urls.items():
         if name not in backends:
             known = ", ".join(backends) or "none"
             raise UsageError(f"{slug} has no backend {name!r}{did_you_mean(name, backends)}; backends: {known}")
         backend = backends[name]
-        if program := substitute_program(backend, given):
+        if program := substitute_program(backend, option_values):
             found[name] = (program,)
             continue
         form = load_backend_kind(backend.kind).URLS
         if form is None:
             raise UsageError(f"--backend {name}: a backend of kind {backend.kind!r} is built in and cannot be replaced")
         try:
-            found[name] = tuple(address.url for text in given for address in parse_urls(form, text))
+            found[name] = tuple(address.url for text in option_values for address in parse_urls(form, text))
         except UsageError as error:
             programs = "".join(
                 f", or {program}"
                 for program in INSTALLED_PROGRAMS.get(backend.kind, ())
-                if not any("://" in text for text in given)
+                if not any("://" in text for text in option_values)
             )
             raise UsageError(f"--backend {name}: {error}{programs}") from None
         # A client discovers the other etcd members from any one. For independent servers, it needs every URL.
@@ -70,9 +70,9 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
     return found
 
 
-def substitute_program(backend: Backend, given: tuple[str, ...]) -> str:
+def substitute_program(backend: Backend, option_values: tuple[str, ...]) -> str:
     """Return the substitute program named by an option such as `--backend kv=etcd`, or "" for URLs."""
-    text = given[0].strip().lower() if len(given) == 1 else ""
+    text = option_values[0].strip().lower() if len(option_values) == 1 else ""
     return text if text in INSTALLED_PROGRAMS.get(backend.kind, ()) else ""
 
 
@@ -91,19 +91,20 @@ class PeerLinkInjector:
         self.pairs = frozenset((a, b) for a in servers for b in servers if a != b)
         self._group = group
         self._tasks: asyncio.TaskGroup
-        self._applied: Callable[[str, int], None]
-        self._failed: Callable[[str], None]
+        self._on_applied: Callable[[str, int], None]
+        self._on_failed: Callable[[str], None]
 
     def begin(
-        self, tasks: asyncio.TaskGroup, applied: Callable[[str, int], None], failed: Callable[[str], None]
+        self, tasks: asyncio.TaskGroup, on_applied: Callable[[str, int], None], on_failed: Callable[[str], None]
     ) -> None:
         """Set the callbacks, before the first `apply`.
 
-        `applied(name, version)` is called once all servers have applied the rules, and `failed(why)` if they do not.
+        `on_applied(name, version)` is called once all servers have applied the rules. If they do not,
+        `on_failed(reason)` is called.
         """
         self._tasks = tasks
-        self._applied = applied
-        self._failed = failed
+        self._on_applied = on_applied
+        self._on_failed = on_failed
 
     def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         self._tasks.create_task(self._apply(version, tuple(rule.fault for _, rule in sorted(rules.items()))))
@@ -112,9 +113,9 @@ class PeerLinkInjector:
         try:
             await self._group.apply(links)
         except EnvironmentFailed as error:
-            self._failed(str(error))
+            self._on_failed(str(error))
         else:
-            self._applied(self.name, version)
+            self._on_applied(self.name, version)
 
 
 class Servers:
@@ -127,7 +128,7 @@ class Servers:
     """
 
     def __init__(
-        self, groups: dict[str, Group], specs: Mapping[str, Backend], settings: Mapping[str, str], given: Urls
+        self, groups: dict[str, Group], specs: Mapping[str, Backend], settings: Mapping[str, str], backend_options: Urls
     ) -> None:
         self._groups = groups
         self._specs = specs
@@ -139,7 +140,7 @@ class Servers:
             for name, group in groups.items()
             if group.injects_link_faults
         )
-        self.urls = {**{name: group.urls for name, group in groups.items()}, **given}
+        self.urls = {**{name: group.urls for name, group in groups.items()}, **backend_options}
         self.peers = {name: group.peers for name, group in groups.items() if group.peers}
 
     @property
@@ -236,8 +237,8 @@ class Servers:
 def prepare_servers(
     backends: Mapping[str, Backend],
     params: RunParams,
-    given: Urls,
-    work: Path,
+    backend_options: Urls,
+    work_dir: Path,
     trace: Trace,
     stack: ExitStack,
     clock: str = "",
@@ -245,8 +246,8 @@ def prepare_servers(
     """Allocate the ports, directories and configuration of the servers that a run needs. Start no process.
 
     Args:
-        given: The validated `--backend` options, as `check_urls` returns them.
-        work: The run's private directory, in which each started backend gets a subdirectory.
+        backend_options: The validated `--backend` options, as `check_urls` returns them.
+        work_dir: The run's private directory, in which each started backend gets a subdirectory.
         trace: Writes an event to a server's trace file.
         stack: Releases the ports when it closes.
         clock: The path of the run's shared clock file, or "" if the run cannot be frozen.
@@ -255,25 +256,27 @@ def prepare_servers(
         EnvironmentFailed: A prerequisite, such as a Python package, is missing.
     """
     needed = needed_backends(backends, params.settings)
-    check_packages(needed, given)
-    programs = {name: substitute_program(backend, given.get(name, ())) for name, backend in needed.items()}
-    managed = {name: backend for name, backend in needed.items() if name not in given or programs[name]}
+    check_packages(needed, backend_options)
+    programs = {name: substitute_program(backend, backend_options.get(name, ())) for name, backend in needed.items()}
+    managed = {name: backend for name, backend in needed.items() if name not in backend_options or programs[name]}
     kinds = {name: load_backend_kind(backend.kind, programs[name]) for name, backend in managed.items()}
     allocated = ports.allocate(sum(backend.count * kinds[name].PORTS_EACH for name, backend in managed.items()))
     stack.callback(allocated.close)
     free = iter(allocated.ports)
     groups: dict[str, Group] = {}
     for number, (name, backend) in enumerate(managed.items()):
-        (work / name).mkdir(mode=0o700)
+        (work_dir / name).mkdir(mode=0o700)
         names = server_names(name, backend)
         spec = GroupSpec(
             names=names,
             ports=tuple(islice(free, len(names) * kinds[name].PORTS_EACH)),
-            folder=work / name,
+            folder=work_dir / name,
             seed=params.seed * 31 + number,
             scale=params.scale,
             options=server_options(backend, params.settings),
-            registry=groups[backend.registry].urls if backend.registry in groups else given.get(backend.registry, ()),
+            registry=groups[backend.registry].urls
+            if backend.registry in groups
+            else backend_options.get(backend.registry, ()),
             clock=clock,
         )
         groups[name] = kinds[name].prepare(spec, trace)
@@ -281,16 +284,16 @@ def prepare_servers(
         groups,
         managed,
         params.settings,
-        {name: urls for name, urls in given.items() if name in needed and name not in managed},
+        {name: urls for name, urls in backend_options.items() if name in needed and name not in managed},
     )
 
 
-def check_packages(needed: Mapping[str, Backend], given: Urls) -> None:
+def check_packages(needed: Mapping[str, Backend], backend_options: Urls) -> None:
     """Raise `EnvironmentFailed` for the first Python package that a backend needs and that is not installed."""
     for name, backend in needed.items():
         # The built-in Raft cluster needs no package. Other servers need a client library.
-        kind = load_backend_kind(backend.kind, substitute_program(backend, given.get(name, ())))
-        for package in kind.PACKAGES if backend.kind != "etcd" or name in given else ():
+        kind = load_backend_kind(backend.kind, substitute_program(backend, backend_options.get(name, ())))
+        for package in kind.PACKAGES if backend.kind != "etcd" or name in backend_options else ():
             if importlib.util.find_spec(package) is None:
                 others = (
                     program

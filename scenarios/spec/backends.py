@@ -27,7 +27,7 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One backend and its servers.
 
     Attributes:
-        use: A description of what the incident uses the backend for.
+        description: What the incident uses the backend for (TOML key "use").
         when: A condition, "SETTING=VALUE". The backend is started only if it holds.
         policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
             `cluster/backends/ringstore/policy.py`. A value may be `$setting`; live settings reach a running cluster.
@@ -43,7 +43,7 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             external etcd, a run that uses one is rejected.
     """
 
-    use: str = ""
+    description: str = msgspec.field(default="", name="use")
     kind: Literal["redis", "etcd", "mqtt", "ringstore"] = "redis"
     count: int = 1
     when: str = ""

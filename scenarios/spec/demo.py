@@ -75,7 +75,7 @@ class HeadlineNumber(SpecTable, frozen=True, kw_only=True):
 class Caption(SpecTable, frozen=True, kw_only=True):
     """A `[[demo.say]]` table: a caption and its trigger."""
 
-    on: str
+    trigger: str = msgspec.field(name="on")
     text: str = msgspec.field(name="says")
 
 
@@ -99,11 +99,11 @@ def demo_errors(demo: DemoSpec, view: View, processes: tuple[str, ...]) -> Itera
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
     for i, caption in enumerate(demo.captions):
-        if _RECORD_SOURCE.match(caption.on):
-            yield from source_errors(f"demo.say[{i}].on", caption.on, processes)
-        elif not (caption.on in TRIGGERS or COMPARISON.match(counter_comparison(caption.on))):
-            suggestion = did_you_mean(caption.on, [*map(standard_value, TRIGGERS)])
-            yield f"demo.say[{i}].on: unknown trigger {caption.on!r}{suggestion}"
+        if _RECORD_SOURCE.match(caption.trigger):
+            yield from source_errors(f"demo.say[{i}].on", caption.trigger, processes)
+        elif not (caption.trigger in TRIGGERS or COMPARISON.match(counter_comparison(caption.trigger))):
+            suggestion = did_you_mean(caption.trigger, [*map(standard_value, TRIGGERS)])
+            yield f"demo.say[{i}].on: unknown trigger {caption.trigger!r}{suggestion}"
         for name in _PLACEHOLDER.findall(caption.text):
             if name not in PLACEHOLDERS:
                 expected = " or ".join(f"{{{placeholder}}}" for placeholder in PLACEHOLDERS)

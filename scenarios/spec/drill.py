@@ -1,4 +1,11 @@
-"""The `[drill]` table of an incident spec: what an on-call drill shows, asks and expects."""
+"""The `[drill]` table of an incident spec: what an on-call drill shows, asks and expects.
+
+In a drill, a trainee is paged for the incident and must diagnose and fix it. The service runs in *batches*: one batch
+is one run of the incident's workload. After each, the oracle (the incident's checker) reports the violations. A
+violation *cites* the records that prove it, and names its *subjects*, such as the order that was charged twice.
+
+A *metric expression*, such as `count ledger/payd:charged`, computes a number from the records (see `alerts`).
+"""
 
 from __future__ import annotations
 
@@ -149,7 +156,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
     """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
 
     A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
-    All other keys are optional. A batch is one run of the service's workload during the drill.
+    All other keys are optional.
 
     Attributes:
         alert_descriptions: Descriptions of the alerts, for display before anything runs.

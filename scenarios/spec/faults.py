@@ -27,7 +27,7 @@ from scenarios.spec.links import (
     parse_one_way_link,
     plan_proxies,
 )
-from scenarios.spec.messages import choices
+from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import DurationSpec, SpecTable, duration_errors, find_trigger, unknown_setting_error
 
 FaultType = Literal[
@@ -97,7 +97,7 @@ class Fault(SpecTable, frozen=True, kw_only=True):
             `[[proc]]` with a `count`.
         skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
         when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
-        why: The real-world event that the fault represents, for display.
+        reason: The real-world event that the fault represents, for display.
     """
 
     do: FaultType
@@ -117,7 +117,7 @@ class Fault(SpecTable, frozen=True, kw_only=True):
     percent: float = 0.0
     skew_ms: float = 0.0
     when: str = ""
-    why: str = ""
+    reason: str = msgspec.field(default="", name="why")
 
 
 _FAULT_WITH_DEFAULTS = Fault(do="restart", target="")
@@ -202,7 +202,7 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     if bool(fault.on) == (fault.at_ms is not None):
         yield f"{key}: set either the `trigger` key or the `at_ms` key, but not both"
     elif trigger is not None and trigger.process not in known.processes:
-        yield f"{key}.on: unknown process {trigger.process!r}{choices(trigger.process, known.processes)}"
+        yield f"{key}.on: unknown process {trigger.process!r}{format_choices(trigger.process, known.processes)}"
     elif fault.on and trigger is None:
         yield (
             f"{key}.on: invalid trigger {fault.on!r}; expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS', "
@@ -283,7 +283,7 @@ def _unknown_target(target: str, known: SpecNames) -> str | None:
     name, dot, _ = target.partition(".")
     if name in known.groups or (name in known.names and not dot):
         return None
-    return f"unknown process {target!r}{choices(name, (*known.names, *known.groups))}"
+    return f"unknown process {target!r}{format_choices(name, (*known.names, *known.groups))}"
 
 
 assert set(_FIELDS_BY_TYPE) == set(get_args(FaultType))

@@ -50,7 +50,7 @@ class Link(SpecTable, frozen=True):
     when: str = ""
 
 
-class Sides(msgspec.Struct, frozen=True):
+class LinkTarget(msgspec.Struct, frozen=True):
     """A parsed link target: `A B | C D`, or `A > B` with `one_way` set. `groups` holds the names on each side."""
 
     groups: tuple[tuple[str, ...], ...]
@@ -60,7 +60,7 @@ class Sides(msgspec.Struct, frozen=True):
 # ---- targets
 
 
-def parse_link_target(target: str) -> Sides | None:
+def parse_link_target(target: str) -> LinkTarget | None:
     """Parse a link target, or return None if it is invalid."""
     one_way = ">" in target
     groups = tuple(tuple(part.split()) for part in target.split(">" if one_way else "|"))
@@ -68,24 +68,24 @@ def parse_link_target(target: str) -> Sides | None:
     names = [name for group in groups for name in group]
     if not valid or not all(groups) or not all(map(_TARGET_NAME.match, names)) or len(set(names)) < len(names):
         return None
-    return Sides(groups, one_way)
+    return LinkTarget(groups, one_way)
 
 
 def parse_one_way_link(target: str) -> Pair | None:
     """Parse `A > B` with exactly one name on each side, or return None."""
-    sides = parse_link_target(target)
-    if sides is None or not sides.one_way or any(len(group) != 1 for group in sides.groups):
+    link_target = parse_link_target(target)
+    if link_target is None or not link_target.one_way or any(len(group) != 1 for group in link_target.groups):
         return None
-    return sides.groups[0][0], sides.groups[1][0]
+    return link_target.groups[0][0], link_target.groups[1][0]
 
 
-def crossing_pairs(sides: Sides, members: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
-    """Return every directed pair that crosses between the sides. `members` resolves a name or role to processes."""
-    groups = [{name for word in group for name in members(word)} for group in sides.groups]
+def crossing_pairs(link_target: LinkTarget, resolve_target: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
+    """Return the directed links between the target's groups. `resolve_target` maps a name or role to processes."""
+    groups = [{name for word in group for name in resolve_target(word)} for group in link_target.groups]
     forward = {
         (a, b) for i, left in enumerate(groups) for right in groups[i + 1 :] for a in left for b in right if a != b
     }
-    return frozenset(forward if sides.one_way else forward | {(b, a) for a, b in forward})
+    return frozenset(forward if link_target.one_way else forward | {(b, a) for a, b in forward})
 
 
 # ---- rules
@@ -132,13 +132,13 @@ class ActiveLinkFault(msgspec.Struct, frozen=True):
 
     Attributes:
         step: The index of the fault in the run.
-        do: The fault type, such as "loss".
+        fault_type: The fault type, such as "loss".
         pairs: The directed links that it affects.
         percent: The percentage of messages that are lost.
     """
 
     step: int
-    do: str
+    fault_type: str
     pairs: frozenset[Pair]
     delay_ms: float = 0.0
     jitter_ms: float = 0.0
@@ -158,7 +158,7 @@ def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int])
             rules[pair] = LinkRule(
                 fault=compose_links(rule.fault, _link_fault(step, pair)),
                 response_faults=(*rule.response_faults, *([step.response_fault] if step.response_fault else [])),
-                rejects_connections=rule.rejects_connections or step.do == "reset",
+                rejects_connections=rule.rejects_connections or step.fault_type == "reset",
                 resets=rule.resets,
             )
     return rules
@@ -171,7 +171,7 @@ def _reset_rule(pair: Pair, count: int) -> LinkRule:
 def _link_fault(step: ActiveLinkFault, pair: Pair) -> LinkFault:
     return LinkFault(
         *pair,
-        cut=step.do == "cut",
+        cut=step.fault_type == "cut",
         loss=step.percent / 100,
         delay_us=round(step.delay_ms * 1_000),
         jitter_us=round(step.jitter_ms * 1_000),

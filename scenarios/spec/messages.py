@@ -9,7 +9,7 @@ from cluster.commands.words import did_you_mean
 _CHOICES_SHOWN_MAX = 20
 
 
-def choices(text: str, known: Collection[str]) -> str:
+def format_choices(text: str, known: Collection[str]) -> str:
     """Format the end of an error about an unknown name: the closest match, and the valid names."""
     names = sorted(set(known))
     more = f" and {len(names) - _CHOICES_SHOWN_MAX} more" if len(names) > _CHOICES_SHOWN_MAX else ""

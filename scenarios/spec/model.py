@@ -40,7 +40,7 @@ from scenarios.spec.drill import DrillSpec, drill_errors
 from scenarios.spec.faults import Fault, SpecNames, fault_errors, split_by_target
 from scenarios.spec.links import Link
 from scenarios.spec.matrix import MatrixSpec, matrix_errors
-from scenarios.spec.messages import choices
+from scenarios.spec.messages import format_choices
 from scenarios.spec.numbers import number_errors, without_invalid_numbers
 from scenarios.spec.parts import (
     SLUG_LENGTH_MAX,
@@ -163,7 +163,7 @@ class Conflict(SpecTable, frozen=True):
     """A `[[conflict]]` table: setting values that cannot be combined, and the reason."""
 
     settings: dict[str, str] = msgspec.field(name="toggles")
-    why: str
+    reason: str = msgspec.field(name="why")
 
 
 class VerdictRule(SpecTable, frozen=True):
@@ -184,7 +184,7 @@ class Observable(SpecTable, frozen=True):
     """An `[[observable]]` table: what to watch in one of the dashboard's views."""
 
     view: Literal["topology", "raft", "phi", "gossip", "ledger", "metrics", "events"]
-    what: str
+    description: str = msgspec.field(name="what")
 
 
 class IncidentSpec(SpecTable, frozen=True, kw_only=True):
@@ -253,7 +253,7 @@ class SpecCheck(msgspec.Struct, frozen=True):
 
     Attributes:
         spec: The spec as written, with invalid values replaced; None if the text is not TOML.
-        spellings: The file's name for each key, by its released path.
+        spellings: The name that the file uses for each key, by the key's stored path (see `scenarios.spec.aliases`).
         line_numbers: The line of each key, by its path in the file.
     """
 
@@ -452,14 +452,14 @@ def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection
         yield unknown_setting_error(f"{key}.when", link.when, spec.assignments)
     followers = {server for name, backend in spec.backends.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
-        yield f"{key}.src: unknown process {link.src!r}{choices(link.src, processes)}"
+        yield f"{key}.src: unknown process {link.src!r}{format_choices(link.src, processes)}"
     known = (
         *processes,
         *spec.backends,
         *(server for name, backend in spec.backends.items() for server in server_names(name, backend)),
     )
     if link.dst == link.src or link.dst not in known:
-        suggestion = choices(link.dst, [name for name in known if name != link.src])
+        suggestion = format_choices(link.dst, [name for name in known if name != link.src])
         yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{suggestion}"
     for name in ("delay_ms", "jitter_ms"):
         yield from duration_errors(f"{key}.{name}", getattr(link, name), spec.variant_settings("broken"))
@@ -490,7 +490,7 @@ def resolve_settings(spec: IncidentSpec, variant: str, settings: Iterable[str]) 
     for conflict in spec.conflicts:
         if conflict.settings.items() <= resolved.items():
             raise UsageError(
-                f"{' with '.join(f'{name}={value}' for name, value in conflict.settings.items())}: {conflict.why}"
+                f"{' with '.join(f'{name}={value}' for name, value in conflict.settings.items())}: {conflict.reason}"
             )
     return resolved
 

@@ -14,7 +14,7 @@ from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 
 import msgspec
 
-from scenarios.spec.messages import choices
+from scenarios.spec.messages import format_choices
 
 # A name is part of a Unix socket's path, which holds about a hundred bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
@@ -59,7 +59,7 @@ def parse_trigger(text: str) -> Trigger:
 
 def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:
     """Format the error for a `SETTING=VALUE` at `key` that is not among `known`."""
-    return f"{key}: unknown setting or value in {setting!r}{choices(setting, known)}"
+    return f"{key}: unknown setting or value in {setting!r}{format_choices(setting, known)}"
 
 
 def duration_errors(key: str, duration: DurationSpec, settings: Container[str]) -> Iterator[str]:

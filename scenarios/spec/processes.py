@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from scenarios.spec.links import PROXY_PREFIX
-from scenarios.spec.messages import choices
+from scenarios.spec.messages import format_choices
 from scenarios.spec.parts import NAME, SpecTable, find_trigger, unknown_setting_error
 
 COUNT_MAX = 64
@@ -145,7 +145,7 @@ def _argument_errors(
         if not is_reference:
             continue
         if value[1:] not in settings and value != "$workload":
-            valid = choices(value, ["$workload", *(f"${setting}" for setting in settings)])
+            valid = format_choices(value, ["$workload", *(f"${setting}" for setting in settings)])
             yield f"{key}.args.{name}: {value!r} is neither $workload nor a setting{valid}"
         if value[1:] in live_settings:
             yield (
@@ -153,4 +153,4 @@ def _argument_errors(
                 "read it with process.setting() instead"
             )
     for name in proc.baseline_args.keys() - proc.args.keys():
-        yield f"{key}.calm.{name}: cannot override a key that is not in `args`{choices(name, proc.args)}"
+        yield f"{key}.calm.{name}: cannot override a key that is not in `args`{format_choices(name, proc.args)}"

@@ -23,11 +23,11 @@ CAUSES_MAX = 4
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """One option. `why` is the explanation to show after the audience has chosen."""
+    """One option. Its `explanation` is shown after the audience has chosen."""
 
     text: str
     right: bool
-    why: str = ""
+    explanation: str = ""
 
 
 class Questions(msgspec.Struct, frozen=True):
@@ -86,8 +86,8 @@ def _describe_fixed_variant(spec: IncidentSpec) -> str:
 
 
 def _answer(entry: str, *, right: bool) -> Answer:
-    text, why = split_reason(entry)
-    return Answer(text, right, why)
+    text, explanation = split_reason(entry)
+    return Answer(text, right, explanation)
 
 
 def _ordered_by_hash(answers: Iterable[Answer]) -> tuple[Answer, ...]:

@@ -54,42 +54,50 @@ class SchemaCheck:
             self.errors.append(f"{path}: {message}")
             self._replaced.add(path)
 
-    def _check(self, value: Any, kind: types.Type, path: str) -> Any:
+    def _check(self, value: Any, schema_type: types.Type, path: str) -> Any:
         """Return the value with its errors repaired, or `_INVALID`."""
-        if isinstance(kind, types.UnionType):
-            kind = next((option for option in kind.types if _accepts(option, value)), kind)
-        if not _accepts(kind, value):
-            return self._reject(value, kind, path)
-        if isinstance(kind, types.StructType):
-            return self._check_table(value, kind, path)
-        if isinstance(kind, types.DictType):
-            return {key: self._check_item(item, kind.value_type, join_key(path, key)) for key, item in value.items()}
-        if isinstance(kind, types.VarTupleType | types.TupleType):
-            kinds = kind.item_types if isinstance(kind, types.TupleType) else [kind.item_type] * len(value)
+        if isinstance(schema_type, types.UnionType):
+            schema_type = next((option for option in schema_type.types if _accepts(option, value)), schema_type)
+        if not _accepts(schema_type, value):
+            return self._reject(value, schema_type, path)
+        if isinstance(schema_type, types.StructType):
+            return self._check_table(value, schema_type, path)
+        if isinstance(schema_type, types.DictType):
+            return {
+                key: self._check_item(item, schema_type.value_type, join_key(path, key)) for key, item in value.items()
+            }
+        if isinstance(schema_type, types.VarTupleType | types.TupleType):
+            kinds = (
+                schema_type.item_types
+                if isinstance(schema_type, types.TupleType)
+                else [schema_type.item_type] * len(value)
+            )
             return [self._check_item(item, kinds[i], f"{path}[{i}]") for i, item in enumerate(value)]
         return value
 
-    def _check_item(self, value: Any, kind: types.Type, path: str) -> Any:
-        checked = self._check(value, kind, path)
-        return _placeholder(kind) if checked is _INVALID else checked
+    def _check_item(self, value: Any, schema_type: types.Type, path: str) -> Any:
+        checked = self._check(value, schema_type, path)
+        return _placeholder(schema_type) if checked is _INVALID else checked
 
-    def _reject(self, value: Any, kind: types.Type, path: str) -> Any:
+    def _reject(self, value: Any, schema_type: types.Type, path: str) -> Any:
         """Report a value of the wrong type, and return what it probably means, or `_INVALID`."""
-        message = f"expected {_describe(kind)}, not {_format_value(value)}"
-        if isinstance(kind, types.LiteralType):
-            guess = _closest(str(value), (standard_value(str(option)) for option in kind.values))
+        message = f"expected {_describe(schema_type)}, not {_format_value(value)}"
+        if isinstance(schema_type, types.LiteralType):
+            guess = _closest(str(value), (standard_value(str(option)) for option in schema_type.values))
             self._report(path, message + _suggestion(guess))
-            return released_value(path, guess) if guess and released_value(path, guess) in kind.values else _INVALID
-        if isinstance(kind, types.StrType) and isinstance(value, int | float):
+            return (
+                released_value(path, guess) if guess and released_value(path, guess) in schema_type.values else _INVALID
+            )
+        if isinstance(schema_type, types.StrType) and isinstance(value, int | float):
             self._report(path, f"{message}; put it in quotes")
             return json.dumps(value)
         self._report(path, message)
-        if isinstance(kind, types.VarTupleType) and _accepts(kind.item_type, value):
-            return [self._check_item(value, kind.item_type, f"{path}[0]")]
+        if isinstance(schema_type, types.VarTupleType) and _accepts(schema_type.item_type, value):
+            return [self._check_item(value, schema_type.item_type, f"{path}[0]")]
         return _INVALID
 
-    def _check_table(self, table: dict[str, Any], kind: types.StructType, path: str) -> dict[str, Any]:
-        fields = {field.encode_name: field for field in kind.fields}
+    def _check_table(self, table: dict[str, Any], schema_type: types.StructType, path: str) -> dict[str, Any]:
+        fields = {field.encode_name: field for field in schema_type.fields}
         repaired = {}
         for key, value in table.items():
             name = key if key in fields else self._guess_key(key, table, fields, path)
@@ -136,59 +144,61 @@ def _suggestion(guess: str) -> str:
     return f" (did you mean {guess!r}?)" if guess else ""
 
 
-def _accepts(kind: types.Type, value: Any) -> bool:
+def _accepts(schema_type: types.Type, value: Any) -> bool:
     """Return whether a value has the right type, ignoring the contents of tables and arrays."""
-    match kind:
+    match schema_type:
         case types.UnionType():
-            return any(_accepts(option, value) for option in kind.types)
+            return any(_accepts(option, value) for option in schema_type.types)
         case types.StructType() | types.DictType():
             return isinstance(value, dict)
         case types.VarTupleType():
             return isinstance(value, list)
         case types.TupleType():
-            return isinstance(value, list) and len(value) == len(kind.item_types)
+            return isinstance(value, list) and len(value) == len(schema_type.item_types)
         case types.LiteralType():
-            return type(value) in (str, int) and value in kind.values
+            return type(value) in (str, int) and value in schema_type.values
         case types.AnyType() | types.NoneType():
-            return isinstance(kind, types.AnyType)
+            return isinstance(schema_type, types.AnyType)
         case _:
-            return type(value) in _SCALARS[type(kind)][0]
+            return type(value) in _SCALARS[type(schema_type)][0]
 
 
-def _describe(kind: types.Type) -> str:
-    match kind:
+def _describe(schema_type: types.Type) -> str:
+    match schema_type:
         case types.UnionType():
-            return " or ".join(_describe(option) for option in kind.types if not isinstance(option, types.NoneType))
+            return " or ".join(
+                _describe(option) for option in schema_type.types if not isinstance(option, types.NoneType)
+            )
         case types.StructType() | types.DictType():
             return "a table"
         case types.VarTupleType(item_type=types.StructType()):
             return "an array of [[tables]]"
         case types.VarTupleType():
-            return "an array of strings" if isinstance(kind.item_type, types.StrType) else "an array"
+            return "an array of strings" if isinstance(schema_type.item_type, types.StrType) else "an array"
         case types.TupleType():
-            return f"an array of {len(kind.item_types)} values"
+            return f"an array of {len(schema_type.item_types)} values"
         case types.LiteralType():
-            return f"one of {', '.join(sorted(standard_value(str(value)) for value in kind.values))}"
+            return f"one of {', '.join(sorted(standard_value(str(value)) for value in schema_type.values))}"
         case _:
-            return _SCALARS[type(kind)][1]
+            return _SCALARS[type(schema_type)][1]
 
 
-def _placeholder(kind: types.Type) -> Any:
-    match kind:
+def _placeholder(schema_type: types.Type) -> Any:
+    match schema_type:
         case types.UnionType():
-            return _placeholder(kind.types[0])
+            return _placeholder(schema_type.types[0])
         case types.StructType():
-            return {field.encode_name: _placeholder(field.type) for field in kind.fields if field.required}
+            return {field.encode_name: _placeholder(field.type) for field in schema_type.fields if field.required}
         case types.DictType():
             return {}
         case types.VarTupleType():
             return []
         case types.TupleType():
-            return [*map(_placeholder, kind.item_types)]
+            return [*map(_placeholder, schema_type.item_types)]
         case types.LiteralType():
-            return kind.values[0]
+            return schema_type.values[0]
         case _:
-            return _SCALARS[type(kind)][2]
+            return _SCALARS[type(schema_type)][2]
 
 
 def _format_value(value: object) -> str:

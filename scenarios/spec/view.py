@@ -57,7 +57,7 @@ from typing import Any
 import msgspec
 
 from cluster.commands.words import did_you_mean
-from scenarios.spec.messages import choices
+from scenarios.spec.messages import format_choices
 
 _SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([\w.-]+)\Z")
 COMPARISON = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
@@ -93,6 +93,8 @@ class Column(_ViewTable, frozen=True):
     """A column of the table, or a counter below it. The module docstring shows the other keys.
 
     Attributes:
+        of: The record source, such as `ledger/payd:charged`. Empty if the column has stages.
+        stage: The states that the column can show, each with its own source.
         where: Use only records that have these field values.
         row: The field that identifies the row, if it differs from `view.rows`.
         until: Sources in the same file whose records clear the cell if they name its current value, as a
@@ -128,7 +130,16 @@ class Strip(msgspec.Struct, frozen=True):
 
 
 class Curve(_ViewTable, frozen=True, kw_only=True):
-    """A plot of a record field, or of the record "count", from -`depth` to `full`. `bad` values are red."""
+    """A chart of one value over time.
+
+    Attributes:
+        of: The record source, such as `trace/gateway:bucket.level`.
+        show: The field to plot, or "count" for the number of records.
+        full: The top of the y axis.
+        depth: How far the y axis extends below zero.
+        where: Use only records that have these field values.
+        bad: A test such as "> 200". Values that meet it are red.
+    """
 
     title: str
     of: str
@@ -325,7 +336,7 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
         yield from _curve_errors(f"view.curve[{i}]", curve, processes)
     if window is not None:
         if window.process not in processes:
-            yield f"window.process: unknown process {window.process!r}{choices(window.process, processes)}"
+            yield f"window.process: unknown process {window.process!r}{format_choices(window.process, processes)}"
         for name in ("opens", "closes"):
             yield from source_errors(f"window.{name}", getattr(window, name), processes)
 
@@ -392,4 +403,5 @@ def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[s
     if match is None:
         yield f"{key}: invalid record source {text!r}; {_SOURCE_SYNTAX}"
     elif match[2] and match[2] not in processes:
-        yield f"{key}: invalid record source {text!r}: unknown process {match[2]!r}{choices(match[2], processes)}"
+        choices = format_choices(match[2], processes)
+        yield f"{key}: invalid record source {text!r}: unknown process {match[2]!r}{choices}"

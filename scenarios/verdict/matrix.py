@@ -153,8 +153,8 @@ def format_matrix(rows: Sequence[Row], skipped: Mapping[str, str], table: Table 
         name = variant_name(row.changed)
         outcome = row.outcome
         lines += _wrap_hanging(f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _reason(row))
-    for settings, why in skipped.items():
-        lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {why}")
+    for settings, reason in skipped.items():
+        lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {reason}")
     return "\n".join(lines + (_table_lines(table) if table is not None else []))
 
 

@@ -37,12 +37,12 @@ _VARIANTS = ("broken", "canonical")
 _MARKS = {True: "✓", False: "✗"}
 
 
-class Pair(msgspec.Struct, frozen=True):
+class PairResult(msgspec.Struct, frozen=True):
     """The runs of both variants with one seed.
 
     Attributes:
         as_expected: The broken run failed with enough violations, the fixed run passed, and both had the same faults.
-        why: Why the result is not as expected, if the verdicts alone do not show it.
+        reason: Why the result is not as expected, if the verdicts alone do not show it.
     """
 
     slug: str
@@ -51,7 +51,7 @@ class Pair(msgspec.Struct, frozen=True):
     same_faults: bool
     broken: Outcome
     fixed: Outcome = msgspec.field(name="canonical")
-    why: str = ""
+    reason: str = msgspec.field(default="", name="why")
 
 
 class CaseResult(msgspec.Struct, frozen=True):
@@ -64,25 +64,25 @@ class CaseResult(msgspec.Struct, frozen=True):
     """
 
     name: str
-    why: str
+    reason: str = msgspec.field(name="why")
     expect: str
     min_violations: int = msgspec.field(name="min_v")
     as_expected: bool = msgspec.field(name="good")
     outcome: Outcome
 
 
-def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> Pair:
+def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> PairResult:
     """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
     same = _faults(broken) == _faults(fixed)
     failed = broken.verdict == "FAIL" and broken.violations.count >= spec.verdict.min_violations
     as_expected = same and failed and fixed.verdict == "PASS"
-    why = ""
+    reason = ""
     if not same and "ERROR" not in (broken.verdict, fixed.verdict):
-        why = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
+        reason = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
     elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
         expected = spec.verdict.min_violations
-        why = f"the broken run had {_violations(broken.violations.count)}; expected at least {expected}"
-    return Pair(broken.slug, broken.seed, as_expected, same, broken, fixed, why)
+        reason = f"the broken run had {_violations(broken.violations.count)}; expected at least {expected}"
+    return PairResult(broken.slug, broken.seed, as_expected, same, broken, fixed, reason)
 
 
 def _faults(outcome: Outcome) -> list[dict[str, Any]]:
@@ -134,12 +134,12 @@ def format_run(outcome: Outcome) -> str:
     return _masked("\n".join(lines))
 
 
-def format_pair(pair: Pair) -> str:
+def format_pair(pair: PairResult) -> str:
     """Format both runs of a pair, followed by one line that compares them."""
     lines = [format_run(pair.broken), format_run(pair.fixed)]
     verdicts = pair.broken.verdict, pair.fixed.verdict
-    if pair.why:
-        lines.append(f"✗ {pair.why}")
+    if pair.reason:
+        lines.append(f"✗ {pair.reason}")
     else:
         faults_note = ", under the same faults" if pair.same_faults else ""
         lines.append(f"{_MARKS[pair.as_expected]} broken {verdicts[0]}, fixed {verdicts[1]}{faults_note}")
@@ -153,12 +153,14 @@ def format_cases(cases: Iterable[CaseResult]) -> str:
         expected = case.expect + (f" with at least {_violations(case.min_violations)}" if case.min_violations else "")
         actual = f"{case.outcome.verdict}, {_violations(case.outcome.violations.count)}"
         lines.append(f"{_MARKS[case.as_expected]} {case.name}: {actual} (expected {expected})")
-        lines.append(f"    {case.why}")
+        lines.append(f"    {case.reason}")
     return "\n".join(lines)
 
 
-def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> str:
-    """Format the incidents by family. `last` holds the latest verdicts by slug and variant."""
+def format_incident_list(
+    entries: Iterable[CatalogEntry], latest_by_slug: Mapping[str, Mapping[str, LatestVerdict]]
+) -> str:
+    """Format the incidents by family. `latest_by_slug` holds the latest verdicts by slug and variant."""
     lines: list[str] = []
     family = ""
     for entry in entries:
@@ -166,7 +168,7 @@ def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Map
         if row.family != family:
             family = row.family
             lines.append(family)
-        latest_verdicts = _format_latest(entry, last.get(row.slug, {}))
+        latest_verdicts = _format_latest(entry, latest_by_slug.get(row.slug, {}))
         lines.append(f"  {format_incident_number(row.n)} {row.slug:<26} {row.mechanism:<12} {latest_verdicts}")
         lines.append(f"     {entry.title}")
         if entry.pack is not None and not entry.error:
@@ -175,7 +177,7 @@ def format_incident_list(entries: Iterable[CatalogEntry], last: Mapping[str, Map
             lines.append(f"     ! {entry.error}")
         lines += [
             f"     ! latest {variant_name(variant)} run: {latest.error}"
-            for variant, latest in last.get(row.slug, {}).items()
+            for variant, latest in latest_by_slug.get(row.slug, {}).items()
             if latest.error
         ]
     return _masked("\n".join(lines))
@@ -243,11 +245,15 @@ def format_spec(spec: IncidentSpec) -> str:
             lines.append(_paragraph(text, 6))
     for conflict in spec.conflicts:
         together = " with ".join(f"{name}={value}" for name, value in conflict.settings.items())
-        lines.append(_paragraph(f"Cannot combine {together}: {conflict.why}"))
+        lines.append(_paragraph(f"Cannot combine {together}: {conflict.reason}"))
     lines += ["", "Faults"]
     lines += map(_paragraph, _describe_faults(spec.faults))
     if spec.observables:
-        lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observables)]
+        lines += [
+            "",
+            "What to watch",
+            *(f"  {observable.view}: {observable.description}" for observable in spec.observables),
+        ]
     if spec.errata:
         lines += ["", "Corrections to the original report"]
         lines += [_paragraph(f"- {text}") for text in spec.errata]
@@ -286,7 +292,7 @@ def spec_sections(spec: IncidentSpec) -> Sections:
         Section(
             "observable",
             "WHAT TO WATCH",
-            tuple(f"{observable.view}: {observable.what}" for observable in spec.observables),
+            tuple(f"{observable.view}: {observable.description}" for observable in spec.observables),
         ),
         Section("erratum", "CORRECTIONS TO THE ORIGINAL REPORT", spec.errata),
         Section("telltale", "KEY EVIDENCE", (spec.drill.key_evidence,)),
@@ -338,7 +344,7 @@ def _describe_fault(fault: Fault, last: Fault) -> str:
     text += "".join(f" where {field} is {', '.join(values)}" for field, values in fault.where.items())
     text += f" for {_format_duration(fault.ms)}" if fault.ms else ""
     text += f", {_describe_trigger(fault, last)}"
-    return f"{text}{f', only with {fault.when}' if fault.when else ''}{f': {fault.why}' if fault.why else ''}"
+    return f"{text}{f', only with {fault.when}' if fault.when else ''}{f': {fault.reason}' if fault.reason else ''}"
 
 
 def _describe_trigger(fault: Fault, last: Fault) -> str:
@@ -360,7 +366,7 @@ def spec_to_json(spec: IncidentSpec) -> dict[str, Any]:
 
 
 def incident_list_to_json(
-    entries: Iterable[CatalogEntry], last: Mapping[str, Mapping[str, LatestVerdict]]
+    entries: Iterable[CatalogEntry], latest_by_slug: Mapping[str, Mapping[str, LatestVerdict]]
 ) -> list[dict[str, Any]]:
     """Build the JSON form of the incident list.
 
@@ -378,11 +384,13 @@ def incident_list_to_json(
             "built": entry.spec is not None,
             "wrong": entry.error or None,
             "last": {
-                variant: latest.verdict if (latest := _last_of_variant(last, entry, variant)) else None
+                variant: latest.verdict if (latest := _last_of_variant(latest_by_slug, entry, variant)) else None
                 for variant in _VARIANTS
             },
             "error": {
-                variant: (latest.error or None) if (latest := _last_of_variant(last, entry, variant)) else None
+                variant: (latest.error or None)
+                if (latest := _last_of_variant(latest_by_slug, entry, variant))
+                else None
                 for variant in _VARIANTS
             },
         }
@@ -391,9 +399,9 @@ def incident_list_to_json(
 
 
 def _last_of_variant(
-    last: Mapping[str, Mapping[str, LatestVerdict]], entry: CatalogEntry, variant: str
+    latest_by_slug: Mapping[str, Mapping[str, LatestVerdict]], entry: CatalogEntry, variant: str
 ) -> LatestVerdict | None:
-    return last.get(entry.row.slug, {}).get(variant)
+    return latest_by_slug.get(entry.row.slug, {}).get(variant)
 
 
 def report_row_to_json(row: ReportRow) -> dict[str, Any]:

@@ -51,8 +51,8 @@ def compute_verdict(
     """Compute the verdict for `run_dir`. The runner supplies its own error (`run_error`), if any, and the `exits`."""
     records = Records(run_dir)
     params = records.params()
-    judgement = OracleResult((), {}, {})
-    why = run_error
+    oracle_result = OracleResult((), {}, {})
+    error_message = run_error
     manual_actions = tuple[str, ...]()
     alerts = tuple[AlertFired, ...]()
     try:
@@ -60,14 +60,14 @@ def compute_verdict(
         for ledger in records.ledger_names():
             records.ledger(ledger)
         if not run_error:  # a partial run proves nothing
-            judgement = incident.oracle.judge(records, params)
+            oracle_result = incident.oracle.judge(records, params)
             alerts = find_fired_alerts(incident.spec.drill.alert_rules, records)
     except (RecordsDamaged, OracleFailed) as damage:
-        why = why or str(damage)
+        error_message = error_message or str(damage)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
-        why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"
-    coverage = by_key(params.slug, {**judgement.coverage, **judgement.fixed, **judgement.finished})
-    status = _status(judgement, incident.spec.verdict.max_violations, why)
+        error_message = error_message or f"the oracle cannot read the records: {type(error).__name__}: {error}"
+    coverage = by_key(params.slug, {**oracle_result.coverage, **oracle_result.fixed, **oracle_result.finished})
+    status = _status(oracle_result, incident.spec.verdict.max_violations, error_message)
     return Outcome(
         slug=params.slug,
         variant=params.variant,
@@ -75,32 +75,32 @@ def compute_verdict(
         seed=params.seed,
         scale=params.scale,
         verdict=status,
-        violations=_violations(judgement),
+        violations=_violations(oracle_result),
         coverage=coverage,
-        metrics=judgement.metrics,
+        metrics=oracle_result.metrics,
         duration_s=duration_s,
         run_dir=str(run_dir),
-        error=why,
+        error=error_message,
         manual_action_log=manual_actions,
         unexpected_exits=exits,
         alerts=alerts,
     )
 
 
-def _status(judgement: OracleResult, allowed: int, error: str) -> Status:
+def _status(oracle_result: OracleResult, allowed: int, error: str) -> Status:
     """Choose the verdict by the rules in the module docstring. `allowed` is the most violations that still pass."""
     if error:
         return "ERROR"
-    if not judgement.coverage or not all(judgement.coverage.values()):
+    if not oracle_result.coverage or not all(oracle_result.coverage.values()):
         return "VACUOUS"
-    if len(judgement.violations) > allowed:
+    if len(oracle_result.violations) > allowed:
         return "FAIL"
-    return "PASS" if all(judgement.fixed.values()) and all(judgement.finished.values()) else "VACUOUS"
+    return "PASS" if all(oracle_result.fixed.values()) and all(oracle_result.finished.values()) else "VACUOUS"
 
 
-def _violations(judgement: OracleResult) -> Violations:
-    by_rule = dict(Counter(evidence.rule for evidence in judgement.violations))
-    return Violations(len(judgement.violations), by_rule, judgement.violations[:EVIDENCE_MAX])
+def _violations(oracle_result: OracleResult) -> Violations:
+    by_rule = dict(Counter(evidence.rule for evidence in oracle_result.violations))
+    return Violations(len(oracle_result.violations), by_rule, oracle_result.violations[:EVIDENCE_MAX])
 
 
 def write_verdict(run_dir: Path, outcome: Outcome) -> None:
@@ -243,15 +243,15 @@ class LatestVerdict(msgspec.Struct, frozen=True):
     error: str = ""
 
 
-def last_runs(runs: Path, slug: str) -> dict[str, LatestVerdict]:
+def last_runs(runs_dir: Path, slug: str) -> dict[str, LatestVerdict]:
     """Return the latest verdict of each variant, among the runs that override no settings."""
-    found = {variant: _latest_verdict(runs, slug, variant) for variant in ("broken", "canonical")}
+    found = {variant: _latest_verdict(runs_dir, slug, variant) for variant in ("broken", "canonical")}
     return {variant: last for variant, last in found.items() if last is not None}
 
 
-def estimate_duration_s(runs: Path, slug: str, variant: str, scale: float) -> float:
+def estimate_duration_s(runs_dir: Path, slug: str, variant: str, scale: float) -> float:
     """Estimate the duration of a variant's workload from its last run. Return 0 if there is none."""
-    last = _latest_verdict(runs, slug, variant)
+    last = _latest_verdict(runs_dir, slug, variant)
     if last is None or last.verdict == "ERROR":
         return 0.0
     try:
@@ -262,14 +262,14 @@ def estimate_duration_s(runs: Path, slug: str, variant: str, scale: float) -> fl
         return 0.0
 
 
-def last_good_pair(runs: Path, slug: str) -> tuple[Path, Path] | None:
+def last_good_pair(runs_dir: Path, slug: str) -> tuple[Path, Path] | None:
     """Return the newest (broken, fixed) runs that share a seed and time scale and have the expected verdicts."""
     passed: dict[tuple[int, float], Path] = {}
     at_least = load_incident(slug).spec.verdict.min_violations
-    for run_dir in sorted(runs.glob(f"*-{slug}-canonical")):
+    for run_dir in sorted(runs_dir.glob(f"*-{slug}-canonical")):
         if (outcome := _read_outcome(run_dir)) is not None and outcome.verdict == "PASS":
             passed[outcome.seed, outcome.scale] = run_dir
-    for run_dir in sorted(runs.glob(f"*-{slug}-broken"), reverse=True):
+    for run_dir in sorted(runs_dir.glob(f"*-{slug}-broken"), reverse=True):
         outcome = _read_outcome(run_dir)
         if outcome is None or outcome.verdict != "FAIL" or outcome.violations.count < at_least:
             continue
@@ -305,15 +305,15 @@ def _read_outcome(run_dir: Path) -> Outcome | None:
         return None
 
 
-def _latest_verdict(runs: Path, slug: str, variant: str) -> LatestVerdict | None:
+def _latest_verdict(runs_dir: Path, slug: str, variant: str) -> LatestVerdict | None:
     newest: LatestVerdict | None = None
-    for run_dir in sorted(runs.glob(f"*-{slug}-{variant}"), reverse=True):
+    for run_dir in sorted(runs_dir.glob(f"*-{slug}-{variant}"), reverse=True):
         if not (run_dir / VERDICT_FILE).is_file():
             continue
-        verdict, why = _verdict_and_reason(run_dir)
+        verdict, error_message = _verdict_and_reason(run_dir)
         if verdict != "ERROR":
             return LatestVerdict(verdict, run_dir, newest.error if newest is not None else "")
-        newest = newest or LatestVerdict(verdict, run_dir, why)
+        newest = newest or LatestVerdict(verdict, run_dir, error_message)
     return newest
 
 

@@ -143,5 +143,5 @@ def _accepted_or_raise(body: bytes) -> Accepted:
     match REPLIES.decode_body(body):
         case Accepted() as accepted:
             return accepted
-        case Refused(why=why, is_usage_error=usage):
-            raise UsageError(why) if usage else EnvironmentFailed(why)
+        case Refused(reason=reason, is_usage_error=usage):
+            raise UsageError(reason) if usage else EnvironmentFailed(reason)

@@ -63,7 +63,7 @@ def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
     number = headline_number(run, demo.counter) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
     for index, caption in enumerate(demo.captions):
-        at_ns = _trigger_time_ns(run, caption.on, number)
+        at_ns = _trigger_time_ns(run, caption.trigger, number)
         if at_ns is not None:
             previous_ns = due[-1][0] if due else run.workload_start_ns
             due.append((at_ns or previous_ns, index))
@@ -85,7 +85,7 @@ def _select_caption(run: RunView, demo: DemoSpec) -> Caption | None:
 def due_captions(run: RunView, demo: DemoSpec) -> tuple[Caption, ...]:
     """Return all captions whose trigger has occurred, in the order of the spec."""
     number = headline_number(run, demo.counter) or 0
-    return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption.on, number) is not None)
+    return tuple(caption for caption in demo.captions if _trigger_time_ns(run, caption.trigger, number) is not None)
 
 
 def _number_with_spaces(number: int) -> str:
@@ -101,8 +101,8 @@ def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
     trigger_times: dict[str, Callable[[], Iterable[int]]] = {
         "begin": lambda: [run.workload_start_ns] if run.workload_start_ns else [],
         "window": lambda: run.window_opens_ns,
-        "fault": lambda: [fault.started_ns for fault in run.faults if fault.do == argument],
-        "after": lambda: [fault.ended_ns for fault in run.faults if fault.do == argument and fault.ended_ns],
+        "fault": lambda: [fault.started_ns for fault in run.faults if fault.fault_type == argument],
+        "after": lambda: [fault.ended_ns for fault in run.faults if fault.fault_type == argument and fault.ended_ns],
         "verdict": lambda: [run.now_ns] if run.outcome is not None and run.outcome.verdict == argument else [],
     }
     return min(trigger_times[kind]() if kind in trigger_times else _times_of_records(run, trigger), default=None)

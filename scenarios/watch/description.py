@@ -53,7 +53,7 @@ def describe_run(
                 fault.do,
                 fault.target,
                 fault.on or f"at {fault.at_ms} ms",
-                fault.why,
+                fault.reason,
                 condition_holds(fault.when, params.settings),
             )
             for fault in spec.faults

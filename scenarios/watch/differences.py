@@ -50,7 +50,7 @@ class Row(msgspec.Struct, frozen=True):
     changes: tuple[Change, ...]
 
 
-class Texts(msgspec.Struct, frozen=True):
+class FinalTexts(msgspec.Struct, frozen=True):
     """The final texts in a collaborative editing incident, by editor process.
 
     `typed` holds each user's input, if it was the same in both runs.
@@ -82,7 +82,7 @@ class Differences(msgspec.Struct, frozen=True):
     settings: dict[str, tuple[str, str]]
     rules: dict[str, Change] = {}
     sufficient_settings: tuple[str, ...] = msgspec.field(default=(), name="cure")
-    texts: Texts | None = None
+    texts: FinalTexts | None = None
     rule_names: dict[str, str] = msgspec.field(default_factory=dict, name="rule_words")
 
 
@@ -144,19 +144,21 @@ def _with_reference_columns(columns: Sequence[Column], decisive: Sequence[int]) 
     return list(dict.fromkeys(shown))
 
 
-def _improved_rows(runs: tuple[RunView, RunView], names: list[str], i: int) -> list[str]:
-    """Return the rows that rank higher in column `i` of the fixed run, or [] if any row ranks lower."""
-    ranks = {name: (rank_of_cell(runs[0], name, i), rank_of_cell(runs[1], name, i)) for name in names}
+def _improved_rows(runs: tuple[RunView, RunView], names: list[str], column_index: int) -> list[str]:
+    """Return the rows that rank higher in column `column_index` of the fixed run, or [] if any row ranks lower."""
+    ranks = {
+        name: (rank_of_cell(runs[0], name, column_index), rank_of_cell(runs[1], name, column_index)) for name in names
+    }
     if any(after < before for before, after in ranks.values()):
         return []
     return [name for name, (before, after) in ranks.items() if after > before]
 
 
-def _change(runs: tuple[RunView, RunView], name: str, i: int) -> Change:
+def _change(runs: tuple[RunView, RunView], name: str, column_index: int) -> Change:
     broken, fixed = (
         Value(
-            format_cell(cell.value) if (cell := run.rows.get(name, {}).get(i)) is not None else "",
-            rank_of_cell(run, name, i),
+            format_cell(cell.value) if (cell := run.rows.get(name, {}).get(column_index)) is not None else "",
+            rank_of_cell(run, name, column_index),
         )
         for run in runs
     )
@@ -244,7 +246,7 @@ def _is_incidental(column: Column, broken: Cell, fixed: Cell) -> bool:
     return rank_of(column, fixed.compared) < rank_of(column, broken.compared)
 
 
-def _texts(runs: tuple[RunView, RunView]) -> Texts | None:
+def _texts(runs: tuple[RunView, RunView]) -> FinalTexts | None:
     """Return the editors' final texts, or None if the view shows no texts or they are all equal."""
     if not runs[0].view.texts or runs[0].view != runs[1].view:
         return None
@@ -253,13 +255,15 @@ def _texts(runs: tuple[RunView, RunView]) -> Texts | None:
     typed = next((i for i, column in enumerate(columns) if parse_show(column)[0] == "words"), -1)
     broken, fixed = (_text_by_row(run, shown) for run in runs)
     typed_broken, typed_fixed = (_text_by_row(run, typed) for run in runs)
-    found = Texts({name: text for name, text in typed_broken.items() if typed_fixed.get(name) == text}, broken, fixed)
+    found = FinalTexts(
+        {name: text for name, text in typed_broken.items() if typed_fixed.get(name) == text}, broken, fixed
+    )
     return found if len({*broken.values(), *fixed.values()}) > 1 else None
 
 
-def _text_by_row(run: RunView, i: int) -> dict[str, str]:
-    """Return the untruncated text of column `i` for each row."""
-    return {name: format_value(cells[i].value) for name, cells in run.rows.items() if i in cells}
+def _text_by_row(run: RunView, column_index: int) -> dict[str, str]:
+    """Return the untruncated text of column `column_index` for each row."""
+    return {name: format_value(cells[column_index].value) for name, cells in run.rows.items() if column_index in cells}
 
 
 def _rules(runs: tuple[RunView, RunView]) -> dict[str, Change]:
@@ -303,17 +307,17 @@ def rank_of(column: Column, value: object) -> int:
     return int(any(value is not None and evaluate_test(column.good, value) for value in values))
 
 
-def rank_of_cell(run: RunView, name: str, i: int) -> int:
+def rank_of_cell(run: RunView, row_name: str, column_index: int) -> int:
     """Rank a cell as `rank_of` does. A cell in a `same_as` column is good only if it equals the other column's."""
-    column = run.view.column[i]
-    cells = run.rows.get(name, {})
-    if i not in cells:
+    column = run.view.column[column_index]
+    cells = run.rows.get(row_name, {})
+    if column_index not in cells:
         return 0
     if column.same_as:
         other = cells.get([candidate.title for candidate in run.view.column].index(column.same_as))
         if other is not None:
-            return 1 if cells[i].compared == other.compared else -1
-    return rank_of(column, cells[i].compared)
+            return 1 if cells[column_index].compared == other.compared else -1
+    return rank_of(column, cells[column_index].compared)
 
 
 def format_cell(value: object) -> str:

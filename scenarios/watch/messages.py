@@ -47,16 +47,16 @@ class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
     """A fault in the incident spec.
 
     Attributes:
-        do: The fault type, such as "pause".
-        on: The trigger or the start time, as text.
-        why: The real-world event that the fault represents.
+        fault_type: The fault type, such as "pause".
+        trigger: The trigger or the start time, as text.
+        reason: The real-world event that the fault represents.
         is_enabled: False if the run's settings disable the fault.
     """
 
-    do: str
+    fault_type: str
     target: str
-    on: str
-    why: str
+    trigger: str
+    reason: str
     is_enabled: bool = True
 
 

@@ -141,30 +141,33 @@ def _apply_process_event(run: run_view.RunView, line: dict[str, Any]) -> run_vie
 def _apply_fault(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
     """Apply a line of `faults.jsonl`. `scenarios.faults.log` describes its phases."""
     step = line.get("step", -1)
-    do = str(line.get("do", ""))
+    fault_type = str(line.get("do", ""))
     target = str(line.get("target", ""))
     at_ns = line["mono_ns"]
     if line.get("phase") == "chosen":
         return run
     if line.get("phase") == "ended":
         return replace(
-            run, faults=_change_last_fault(run.faults, (step, do, target), lambda fault: replace(fault, ended_ns=at_ns))
+            run,
+            faults=_change_last_fault(
+                run.faults, (step, fault_type, target), lambda fault: replace(fault, ended_ns=at_ns)
+            ),
         )
     if line.get("phase") == "hit":
         return replace(
             run,
             faults=_change_last_fault(
-                run.faults, (step, do, target), lambda fault: replace(fault, hits=fault.hits + 1)
+                run.faults, (step, fault_type, target), lambda fault: replace(fault, hits=fault.hits + 1)
             ),
         )
-    if do == "set" and "=" in target:
+    if fault_type == "set" and "=" in target:
         setting, _, value = target.partition("=")
         run = replace(run, settings={**run.settings, setting: value})
     affected = tuple(map(str, line["who"])) if isinstance(line.get("who"), list) else ()
     ms = line.get("ms")
-    instant = do in _INSTANT_FAULTS or (do == "reset" and ms is None)
+    instant = fault_type in _INSTANT_FAULTS or (fault_type == "reset" and ms is None)
     seen = run_view.ObservedFault(
-        step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, affected=affected
+        step, fault_type, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, affected=affected
     )
     return replace(run, faults=(*run.faults, seen)[-run_view.FAULTS_MAX :])
 
@@ -176,7 +179,9 @@ def _change_last_fault(
 ) -> tuple[run_view.ObservedFault, ...]:
     """Apply `change` to the newest active fault that matches `identity`: (step index, fault type, target)."""
     active = [
-        i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == identity and not fault.ended_ns
+        i
+        for i, fault in enumerate(faults)
+        if (fault.step, fault.fault_type, fault.target) == identity and not fault.ended_ns
     ]
     if not active:
         return faults
@@ -215,7 +220,7 @@ def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunVie
                 counter_cells[i] = _cell_after_record(part, kind, counter_cells[i], line, at_ns)
                 is_on_timeline |= _is_timeline_event(part, f"{key}+{i}", "", line, previous_values)
         request_row = (
-            _row_of_outcome(open_requests, line, kind, view.rows) if batch.file.startswith("history/") else None
+            _track_request_row(open_requests, line, kind, view.rows) if batch.file.startswith("history/") else None
         )
         for i, column in columns:
             part = column_part_for(column, batch.file, kind, line)
@@ -291,17 +296,17 @@ def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]])
     return tuple(run_view.Cell(counts[slot], slot) for slot in slots[len(early) :])
 
 
-def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
+def _track_request_row(open_requests: dict[int, str], line: dict[str, Any], kind: str, row_field: str) -> str | None:
     """Return the table row of a history line that completes a request, or None for any other line.
 
     Such a line may hold only an error, so this function stores the row of each `invoke` line in `open_requests` until
-    the outcome arrives. `rows` is the name of the record field that identifies a row.
+    the outcome arrives. `row_field` is the name of the record field that identifies a row.
     """
     index = line.get("index")
     if not isinstance(index, int):
         return None
     if kind == "invoke":
-        name = field(line, rows)
+        name = field(line, row_field)
         if name is not None and len(open_requests) < run_view.ROWS_MAX:
             open_requests[index] = str(name)
         return None

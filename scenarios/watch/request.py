@@ -57,7 +57,7 @@ class Accepted(msgspec.Struct, frozen=True, array_like=True, tag="accepted"):
 class Refused(msgspec.Struct, frozen=True, array_like=True, tag="refused"):
     """The run cannot start. `is_usage_error` is True for an invalid request, and False for a machine problem."""
 
-    why: str
+    reason: str
     is_usage_error: bool
 
 

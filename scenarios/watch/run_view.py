@@ -83,7 +83,8 @@ class ObservedFault(msgspec.Struct, frozen=True):
 
     Attributes:
         step: Its step in the fault plan, or -1 for a manual fault.
-        do: The fault type, such as "pause"; `on` is its trigger and `ms` its duration.
+        fault_type: The fault type, such as "pause".
+        trigger: A failpoint or trace event as in the spec, "time", or "hand" for a manual fault.
         started_ns: When it took effect.
         ended_ns: 0 while the fault is active.
         hits: How often an armed fault has been triggered.
@@ -91,10 +92,10 @@ class ObservedFault(msgspec.Struct, frozen=True):
     """
 
     step: int
-    do: str
+    fault_type: str
     target: str
-    on: str
-    ms: float | None
+    trigger: str
+    duration_ms: float | None
     started_ns: int
     ended_ns: int = 0
     hits: int = 0
@@ -111,12 +112,12 @@ class TraceEvent(msgspec.Struct, frozen=True):
 
 
 class PendingFault(msgspec.Struct, frozen=True):
-    """A planned fault that a manual run is asking the operator about."""
+    """A planned fault that a manual run is asking the operator about, decoded from `phases.jsonl`."""
 
-    do: str
+    fault_type: str = msgspec.field(name="do")
     target: str
-    ms: float | None = None
-    why: str = ""
+    duration_ms: float | None = msgspec.field(default=None, name="ms")
+    reason: str = msgspec.field(default="", name="why")
 
 
 class CommandResult(msgspec.Struct, frozen=True):
@@ -266,5 +267,5 @@ def describe_window_position(run: RunView, fault: ObservedFault) -> str:
 
 
 def _format_duration(span_ns: int) -> str:
-    ms = span_ns // 1_000_000
-    return f"{ms} ms" if ms < 1_000 else f"{ms / 1_000:.1f} s"
+    duration_ms = span_ns // 1_000_000
+    return f"{duration_ms} ms" if duration_ms < 1_000 else f"{duration_ms / 1_000:.1f} s"

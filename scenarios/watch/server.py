@@ -37,8 +37,8 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
     """The clients that watch one run.
 
     Args:
-        work: The run's private directory, which holds the socket.
-        records: The directory of the record files.
+        work_dir: The run's private directory, which holds the socket.
+        records_dir: The directory of the record files.
         description: The first message to each client.
         execute: Executes a command line and returns the response text, or raises `UsageError`.
         frozen_ns: Returns how long the current freeze has lasted.
@@ -46,15 +46,15 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
 
     def __init__(
         self,
-        work: Path,
-        records: Path,
+        work_dir: Path,
+        records_dir: Path,
         description: RunDescription,
         execute: Callable[[str], str],
         frozen_ns: Callable[[], int] = int,
     ) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
-        self.path = str(work / SOCKET)
-        self._records = records
+        self.path = str(work_dir / SOCKET)
+        self._records_dir = records_dir
         self._description = description
         self._execute = execute
         self.frozen_ns = frozen_ns
@@ -96,7 +96,7 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
             return None
         self.attach(client)
         client.send(RUN_UPDATES, self._description)
-        return Tail(self._records)
+        return Tail(self._records_dir)
 
     def respond(self, command: CommandRequest) -> CommandResponse:
         try:

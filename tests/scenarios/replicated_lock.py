@@ -20,7 +20,10 @@ if __name__ == "__main__":
     incident = load_incident("stale-lock-holder")
     card = msgspec.structs.replace(
         incident.spec,
-        backends={**incident.spec.backends, "redis": Backend(use="x", count=2, replicate=True, when="lock=redis")},
+        backends={
+            **incident.spec.backends,
+            "redis": Backend(description="x", count=2, replicate=True, when="lock=redis"),
+        },
         links=(Link("redis2", "redis"),),
         faults=(
             *incident.spec.faults,

@@ -37,7 +37,7 @@ def test_every_report_pattern_has_a_setting(card: IncidentSpec) -> None:
 @each_card
 def test_fault_reason_is_self_contained(card: IncidentSpec) -> None:
     """A manual run shows the reason in its prompt, one fault at a time."""
-    leaning = [step.why for step in card.faults if re.match(r"(and|too|again|the same|once more)\b", step.why)]
+    leaning = [step.reason for step in card.faults if re.match(r"(and|too|again|the same|once more)\b", step.reason)]
     assert not leaning
 
 

@@ -65,12 +65,12 @@ def _describe_fault_end(past: PastFault) -> str:
 class Announcer:
     """Produces announcements from successive cluster views.
 
-    Call `poll` after every change, with a time from any monotonic clock. Set `advises` if the user can run commands:
-    announcements then include a suggested command.
+    Call `poll` after every change, with a time from any monotonic clock. Set `suggest_commands` if the user can run
+    commands: announcements then include a suggested one.
     """
 
-    def __init__(self, *, advises: bool = False) -> None:
-        self._advises = advises
+    def __init__(self, *, suggest_commands: bool = False) -> None:
+        self._suggest_commands = suggest_commands
         self._announced: Hashable = None  # the cluster state that was announced last
         self._pending: Hashable = None  # the cluster state that has not settled yet
         self._last_just_now = ""  # the leader gap or overlap that was announced last
@@ -129,5 +129,7 @@ class Announcer:
         _, hint = sentence_and_hint(view)
         self._new_fault_ids = []
         return [
-            f"{with_full_stop(text)} {hint.command}" if hint is not None and self._advises else with_full_stop(text)
+            f"{with_full_stop(text)} {hint.command}"
+            if hint is not None and self._suggest_commands
+            else with_full_stop(text)
         ]

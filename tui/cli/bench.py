@@ -59,7 +59,7 @@ def command() -> None:
 
 
 def _run(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
-    from tui.tools.bench.machine import describe_machine, machine_line
+    from tui.tools.bench.machine import describe_machine, format_machine
 
     # Treat SIGTERM like Ctrl-C, so that child processes are shut down cleanly.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
@@ -69,7 +69,7 @@ def _run(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]
     if as_json:
         print(json.dumps({"bench": name, "machine": host, **report.document, "targets": targets}, ensure_ascii=False))
         return GOOD
-    print(f"{name} on {machine_line(host)}\n")
+    print(f"{name} on {format_machine(host)}\n")
     print("\n".join(report.lines))
     if report.targets:
         print("Targets")

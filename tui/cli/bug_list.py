@@ -10,7 +10,7 @@ from cluster.commands.injected_bugs import INJECTED_BUGS
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.wrapping import wrap_words
 
-LIST = "?"
+LIST_BUGS_VALUE = "?"
 
 
 def format_bug_list(live: bool) -> str:
@@ -28,7 +28,7 @@ def format_bug_list(live: bool) -> str:
 
 def list_bugs_if_requested(ctx: click.Context, param: click.Parameter, names: Iterable[str]) -> tuple[str, ...]:
     """Handle `--break`: print the list of bugs and exit if a value is "?", or else return the values."""
-    if LIST in (names := tuple(names)):
+    if LIST_BUGS_VALUE in (names := tuple(names)):
         click.echo(with_launcher_name(format_bug_list(live=ctx.info_name == "live")))
         ctx.exit(0)
     return names

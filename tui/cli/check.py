@@ -1,7 +1,8 @@
 """`faultline check HISTORY…`: check client histories for consistency anomalies and show a small counterexample.
 
 A *history* is a log of client operations with their invocations and results. It is read from a text file, from standard
-input, or from a lab recording, which is recognized by the magic bytes `MARK`.
+input, or from a lab recording, which is recognized by the magic bytes `MARK`. Its *workload*, such as `lin-kv`
+(registers) or `txn-list-append`, selects the checker.
 """
 
 from __future__ import annotations
@@ -127,7 +128,7 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
 @click.option(
     "--consistency",
     "--consistency-models",
-    "models",
+    "consistency_models",
     metavar="MODELS",
     help=f"Comma-separated consistency models for transactions: {', '.join(consistency.MODELS)}.  "
     f"[default: {consistency.DEFAULT_MODEL}]",
@@ -139,7 +140,7 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
 )
 @click.option(
     "--format",
-    "name",
+    "format_name",
     type=click.Choice(list(FORMATS), case_sensitive=False),
     help="Input format.  [default: detected]",
 )
@@ -164,23 +165,23 @@ Exit codes (with several histories, the order of precedence is 1, 2, 3):
 def command(
     histories: tuple[str, ...],
     model: str | None,
-    name: str | None,
+    format_name: str | None,
     steps: int,
     initial: str | None,
     as_json: bool,
     workload: str | None = None,
-    models: str | None = None,
+    consistency_models: str | None = None,
 ) -> int:
     """Check client histories for consistency anomalies."""
     options = CheckOptions(
         model or "",
-        name or "",
+        format_name or "",
         steps,
         UNSTATED if initial is None else parse_initial_value(initial),
         as_json,
         len(histories) > 1,
         workload or (_REGISTER_WORKLOAD if model else ""),
-        () if models is None else consistency.parse_consistency(models),
+        () if consistency_models is None else consistency.parse_consistency(consistency_models),
     )
     if len(histories) == 1:
         code, report = _check_and_print(histories[0], options)

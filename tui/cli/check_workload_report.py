@@ -1,4 +1,8 @@
-"""Formats the report of `faultline check` for a workload other than registers."""
+"""Formats the report of `faultline check` for every workload except `lin-kv`, which `check_report` covers.
+
+A *workload* is the kind of system that a history exercises, such as transactions, a counter or a broadcast. It selects
+the checker.
+"""
 
 from __future__ import annotations
 

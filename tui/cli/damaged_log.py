@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 
-def describe_log_damage(damage: Sequence[str], last: int, last_seen: int) -> list[str]:
+def describe_log_damage(damage: Sequence[str], last_kept_index: int, last_seen_index: int) -> list[str]:
     """Return one line per damaged location, and one for the lost entries.
 
-    `last` is the last log index that was kept, and `last_seen` the highest index found anywhere in the damaged log.
+    `last_seen_index` is the highest log index found anywhere in the damaged log.
     """
     lines = [f"log damaged; discarded all records from this point on: {location}" for location in damage]
-    if last_seen > last:
-        lines.append(f"entries {last + 1} to {last_seen} are lost, and possibly later ones")
+    if last_seen_index > last_kept_index:
+        lines.append(f"entries {last_kept_index + 1} to {last_seen_index} are lost, and possibly later ones")
     elif damage:
-        lines.append(f"any entries after {last} are lost")
+        lines.append(f"any entries after {last_kept_index} are lost")
     return lines

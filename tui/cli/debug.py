@@ -83,7 +83,7 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 
 
 @click.command("debug", epilog=EPILOG)
-@click.argument("what", metavar="SEED|REPRO|RECORDING", default="")
+@click.argument("target", metavar="SEED|REPRO|RECORDING", default="")
 @click.option("--live", is_flag=True, help="Debug a real cluster, which is frozen between commands.")
 @click.option(
     "--for",
@@ -105,7 +105,7 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 @click.option(
     "--break",
     "--bug",
-    "mistakes",
+    "bugs",
     multiple=True,
     metavar="BUG",
     callback=list_bugs_if_requested,
@@ -137,13 +137,13 @@ HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 @click.pass_context
 def command(
     ctx: click.Context,
-    what: str,
+    target: str,
     live: bool,
     for_us: Micros,
     nodes: int,
     steps: int,
     faults: str | None,
-    mistakes: tuple[str, ...],
+    bugs: tuple[str, ...],
     tuning: tuple[TuningChange, ...],
     gossip_checks: bool,
     clients: int,
@@ -158,37 +158,37 @@ def command(
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     """
     if live:
-        _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes", "tuning"))
+        _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "bugs", "tuning"))
         if not commands and not as_json and has_screen():
-            return show_live_debugger(_build_lab_spec(what, nodes, mistakes, tuning), _write, for_us)
+            return show_live_debugger(_build_lab_spec(target, nodes, bugs, tuning), _write, for_us)
         return run_live_commands(
-            _build_lab_spec(what, nodes, mistakes, tuning),
+            _build_lab_spec(target, nodes, bugs, tuning),
             for_us,
             _require_commands(commands),
             HELP,
             _write,
             as_json=as_json,
         )
-    if not what:
+    if not target:
         raise UsageError("nothing to debug: give a seed such as 4, a repro, a recording, or --live for a real cluster")
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
     from tui.cli.sim import parse_fault_kinds
 
     debugger: ReadOnlyDebugger[Any]
-    if _is_recording(what):
+    if _is_recording(target):
         _reject_options(ctx, "cannot be used with a recording")
-        debugger = _open_recording(Recording(what), what)
-        source = what
+        debugger = _open_recording(Recording(target), target)
+        source = target
         warning = ""
-    elif what.isascii() and what.isdigit() and len(what) < 19:
+    elif target.isascii() and target.isdigit() and len(target) < 19:
         default_faults = "none" if calm or script else "all"
         setup = Setup(
-            seed=int(what),
+            seed=int(target),
             nodes=nodes,
             steps=steps,
             faults=parse_fault_kinds(faults or default_faults),
-            mistakes=mistakes,
+            mistakes=bugs,
             tuning=tuning,
             gossip_checks=gossip_checks,
             clients=clients,
@@ -197,17 +197,17 @@ def command(
         )
         check_setup(setup)
         debugger = Debugger(setup, _write)
-        source = f"seed {what}"
+        source = f"seed {target}"
         warning = ""
     else:
         _reject_options(ctx, "cannot be used with a repro, which contains its own settings", allowed=("rerun",))
-        source = what
-        debugger, warning = _open_repro(what, rerun=rerun)
+        source = target
+        debugger, warning = _open_repro(target, rerun=rerun)
     debugger.formats["svg"] = render_svg
     if not commands and not as_json and has_screen():
         return show_debugger(debugger, source, warning)
     return run_and_report(
-        debugger, _require_commands(commands), what, HELP, as_json=as_json, divergence_warning=warning
+        debugger, _require_commands(commands), target, HELP, as_json=as_json, divergence_warning=warning
     )
 
 
@@ -309,7 +309,7 @@ def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = 
     given = [
         next(name for name in parameter.opts if name.startswith("--"))
         for parameter in ctx.command.params
-        if parameter.name not in ("what", "commands", "as_json", *allowed)
+        if parameter.name not in ("target", "commands", "as_json", *allowed)
         and ctx.get_parameter_source(parameter.name or "") is _FROM_COMMAND_LINE
     ]
     if given:

@@ -26,14 +26,14 @@ T = TypeVar("T")
 
 
 def run_live_commands(
-    spec: LabSpec, for_us: Micros, commands: Sequence[str], help: str, write: WriteFile, *, as_json: bool
+    spec: LabSpec, for_us: Micros, commands: Sequence[str], help_text: str, write: WriteFile, *, as_json: bool
 ) -> int:
     """Start a lab, run the debugger commands in `commands` against it, and return the exit code.
 
-    `for_us` is the time limit of the `to` and `continue` commands, and `help` the help text of the prompt.
+    `for_us` is the time limit of the `to` and `continue` commands. `help_text` is the prompt's help.
     """
     with _run_lab_in_thread(spec, write, for_us) as debugger:
-        code = run_and_report(debugger, commands, "live", help, as_json=as_json)
+        code = run_and_report(debugger, commands, "live", help_text, as_json=as_json)
         if debugger.run.gap_warning:
             print_error(debugger.run.gap_warning, GOOD)
         return code

@@ -68,7 +68,7 @@ def run_and_report(
     debugger: CommandDebugger,
     do_values: Sequence[str],
     source: str,
-    help: str,
+    help_text: str,
     *,
     as_json: bool,
     divergence_warning: str = "",
@@ -78,7 +78,7 @@ def run_and_report(
     Args:
         do_values: The `--do` values: commands, or "-" for standard input.
         source: The seed or file being debugged, for the JSON report.
-        help: The text that the interactive prompt prints for `help`.
+        help_text: The text that the interactive prompt prints for `help`.
         divergence_warning: Set if a repro replayed differently from its stored run. Unless a command fails, it is
             printed last and the exit code is 3 (unknown).
     """
@@ -87,10 +87,12 @@ def run_and_report(
     if not is_multi_command:
         commands = all_commands = [*commands]
         is_multi_command = len(all_commands) > 1
-    results, failure, code = run_commands(debugger, commands, echoes=is_multi_command and not as_json, silent=as_json)
+    results, failure, code = run_commands(
+        debugger, commands, echo_commands=is_multi_command and not as_json, silent=as_json
+    )
     if "-" in do_values and sys.stdin.isatty():
         prompt_results, failure, code = (
-            run_prompt(debugger, help, silent=as_json) if not failure else ([], failure, code)
+            run_prompt(debugger, help_text, silent=as_json) if not failure else ([], failure, code)
         )
         results += prompt_results
     debugger.run_final_checks()
@@ -119,10 +121,12 @@ def run_and_report(
 CommandResults = tuple[list[dict[str, object]], str, int]
 
 
-def run_commands(debugger: CommandDebugger, lines: Iterable[str], *, echoes: bool, silent: bool) -> CommandResults:
+def run_commands(
+    debugger: CommandDebugger, lines: Iterable[str], *, echo_commands: bool, silent: bool
+) -> CommandResults:
     """Run commands until one fails. Return their JSON results, the error message (or "") and the exit code.
 
-    With `echoes`, each command is printed before its output. With `silent`, nothing is printed.
+    With `echo_commands`, each command is printed before its output. With `silent`, nothing is printed.
     """
     results: list[dict[str, object]] = []
     for line in lines:
@@ -137,7 +141,7 @@ def run_commands(debugger: CommandDebugger, lines: Iterable[str], *, echoes: boo
             output = [with_launcher_name(output_line) for output_line in answer.text]
             if not line.startswith("export"):  # exported data must not be wrapped
                 output = [_fit_to_terminal(output_line) for output_line in output]
-            print("\n".join([*([f"> {line}"] if echoes else []), *output]), flush=True)
+            print("\n".join([*([f"> {line}"] if echo_commands else []), *output]), flush=True)
     return results, "", GOOD
 
 
@@ -152,16 +156,16 @@ def _fit_to_terminal(text: str) -> str:
     return rewrap_help(text, shutil.get_terminal_size().columns) if sys.stdout.isatty() else text
 
 
-def run_prompt(debugger: CommandDebugger, help: str, *, silent: bool) -> CommandResults:
+def run_prompt(debugger: CommandDebugger, help_text: str, *, silent: bool) -> CommandResults:
     """Read and run commands interactively until EOF or `quit`."""
     results: list[dict[str, object]] = []
     failure = ""
     code = GOOD
     while (line := _prompt()) not in ("quit", "exit", "q"):
         if line in ("help", "?"):
-            print(_fit_to_terminal(help), "Type quit or press Ctrl+D to exit.", sep="\n")
+            print(_fit_to_terminal(help_text), "Type quit or press Ctrl+D to exit.", sep="\n")
         elif line:
-            more, failure, code = run_commands(debugger, [line], echoes=False, silent=silent)
+            more, failure, code = run_commands(debugger, [line], echo_commands=False, silent=silent)
             results += more
             if failure:
                 print_error(failure, code)

@@ -49,7 +49,7 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 
 
 @click.command("demo")
-@click.option("--list", "listing", is_flag=True, help="Print the playlist and exit.")
+@click.option("--list", "list_only", is_flag=True, help="Print the playlist and exit.")
 @click.option(
     "--only",
     default="",
@@ -63,7 +63,14 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
     type=click.IntRange(1, 600),
     help=f"Fit the demo into this many minutes.  [default: {MINUTES_EACH} per incident]",
 )
-@click.option("--at", type=click.IntRange(1), default=1, metavar="N", help="Start at the Nth incident of the playlist.")
+@click.option(
+    "--at",
+    "start_at",
+    type=click.IntRange(1),
+    default=1,
+    metavar="N",
+    help="Start at the Nth incident of the playlist.",
+)
 @click.option(
     "--rehearse",
     is_flag=True,
@@ -76,10 +83,10 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
 @click.option("--ascii", "ascii_only", is_flag=True, help="Use only ASCII symbols.")
 @RUNS_OPTION
 def command(
-    listing: bool,
+    list_only: bool,
     only: tuple[str, ...],
     minutes: int | None,
-    at: int,
+    start_at: int,
     rehearse: bool,
     recorded: bool,
     theme: str,
@@ -96,9 +103,9 @@ def command(
     from tui.state import UiState
 
     slugs, incident_duration_s = build_playlist(only, minutes)
-    if at > len(slugs):
-        raise UsageError(f"--at {at} is out of range: the playlist ends at position {len(slugs)}")
-    if listing:
+    if start_at > len(slugs):
+        raise UsageError(f"--at {start_at} is out of range: the playlist ends at position {len(slugs)}")
+    if list_only:
         _print_playlist(slugs, incident_duration_s, ensure_runs_dir(runs))
         return GOOD
     if rehearse:
@@ -107,7 +114,7 @@ def command(
         _require_recorded_pairs(slugs, ensure_runs_dir(runs))
     demo = DemoState(
         slugs,
-        index=at - 1,
+        index=start_at - 1,
         incident_duration_s=incident_duration_s,
         remaining_s=incident_duration_s,
         headlines=_headlines(slugs),

@@ -38,12 +38,12 @@ class Finding(msgspec.Struct, frozen=True):
     """The result of one check.
 
     Attributes:
-        what: The name of the check.
+        name: The name of the check (JSON key "what").
         state: "ok", "note" (works with a limitation) or "missing" (faultline cannot run).
         remedy: The suggested fix, or "".
     """
 
-    what: str
+    name: str = msgspec.field(name="what")
     state: str
     detail: str
     remedy: str = ""
@@ -307,4 +307,4 @@ _MARKS = {"ok": "✓", "note": "·", "missing": "✗"}
 
 def _format_finding(finding: Finding) -> str:
     remedy = f"  → {finding.remedy}" if finding.remedy else ""
-    return f"{_MARKS[finding.state]} {finding.what:<11} {finding.detail}{remedy}"
+    return f"{_MARKS[finding.state]} {finding.name:<11} {finding.detail}{remedy}"

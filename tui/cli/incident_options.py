@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from scenarios.records.outcome import Outcome
     from scenarios.spec.model import IncidentSpec
-    from scenarios.verdict.report import Pair
+    from scenarios.verdict.report import PairResult
 
 _EXITS = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
 F = TypeVar("F", bound=Callable[..., Any])
@@ -129,9 +129,9 @@ def parse_backends(texts: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[
 
 
 def probe_backends(
-    texts: Iterable[str], spec: IncidentSpec, runs: Iterable[Mapping[str, str]], scale: float | None
+    texts: Iterable[str], spec: IncidentSpec, settings_per_run: Iterable[Mapping[str, str]], scale: float | None
 ) -> tuple[dict[str, tuple[str, ...]], float]:
-    """Parse `--backend` values and probe the servers that `runs` (the settings of each run) will use.
+    """Parse `--backend` values and probe the servers that runs with these settings will use.
 
     Return the URLs by backend and the time scale. The scale defaults to what this machine's load requires, and is
     raised if an external etcd cannot support it.
@@ -143,7 +143,7 @@ def probe_backends(
         scale = float(measure_scale(spec.scenario.core_share))
         if scale > 1:
             print_progress(f"{spec.slug}: {scale_notice(scale)}")
-    usable = probe_external_servers(spec, checked, runs, scale) if checked else scale
+    usable = probe_external_servers(spec, checked, settings_per_run, scale) if checked else scale
     if usable != scale:
         print_progress(
             f"{spec.slug}: etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {usable:g}"
@@ -178,7 +178,7 @@ def comparison_exit_code(outcomes: Iterable[Any]) -> int:
     return UNKNOWN if "VACUOUS" in verdicts else GOOD
 
 
-def pair_exit_code(pair: Pair) -> int:
+def pair_exit_code(pair: PairResult) -> int:
     """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
     if pair.as_expected:
         return GOOD

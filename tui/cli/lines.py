@@ -92,7 +92,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
     store = Store(session.initial, UiState(observer=session.observer), client_name=session.name)
-    client = LineClient(session, store, steps, interactive=os.isatty(source), quits_at_once=at_once)
+    client = LineClient(session, store, steps, interactive=os.isatty(source), skip_quit_confirmation=at_once)
     lines = InputLines(source, client.handle_line, client.handle_eof, client.terminate)
     loop = asyncio.get_running_loop()
     handlers = {
@@ -148,19 +148,19 @@ class LineClient:
         steps: Steps = (),
         *,
         interactive: bool = True,
-        quits_at_once: bool = False,
+        skip_quit_confirmation: bool = False,
     ) -> None:
         self._session = session
         self.store = store
         self.script = ScriptTracker(steps, session.name)
         self.finished = asyncio.Event()
         self.interactive = interactive
-        self._quits_at_once = quits_at_once
+        self._skip_quit_confirmation = skip_quit_confirmation
         self._commands: asyncio.Queue[str] = asyncio.Queue()
         self._pending_count = 0  # commands awaiting a response
         self._input_ended = False  # piped input has reached EOF
         self._script_exit_code = GOOD
-        self._announcer = Announcer(advises=interactive and not store.ui.observer)
+        self._announcer = Announcer(suggest_commands=interactive and not store.ui.observer)
         self._command_to_confirm: CheckedCommand | None = None
         self._confirming_quit = False  # the previous line asked to quit and needs confirmation
         self._signalled = False
@@ -299,7 +299,7 @@ class LineClient:
         """Quit. If that would stop the lab, first ask the user to confirm by quitting again."""
         store = self.store
         stop_warning = quit_sentence(store.view, store.ui, store.client_name)
-        if self._confirming_quit or self._quits_at_once or not stop_warning:
+        if self._confirming_quit or self._skip_quit_confirmation or not stop_warning:
             self.finished.set()
             return
         self._confirming_quit = True

@@ -68,13 +68,13 @@ def command(
     seed = choose_seed(seed)
     requested_backends = parse_backends(backends, spec)
     skip_reasons = {
-        settings: why or why_unusable(spec, resolve_settings(spec, "broken", settings), requested_backends)
-        for settings, why in plan_runs(spec).items()
+        settings: reason or why_unusable(spec, resolve_settings(spec, "broken", settings), requested_backends)
+        for settings, reason in plan_runs(spec).items()
     }
     plans: list[tuple[str, str, tuple[str, ...]]] = [("broken", "broken", ())]
-    plans += [(name_of_run(settings), "broken", settings) for settings, why in skip_reasons.items() if not why]
+    plans += [(name_of_run(settings), "broken", settings) for settings, reason in skip_reasons.items() if not reason]
     plans.append(("canonical", "canonical", ()))
-    run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
+    run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs_dir=runs_path)
     urls, scale = probe_backends(
         backends, spec, [resolve_settings(spec, variant, settings) for _, variant, settings in plans], scale
     )
@@ -82,7 +82,7 @@ def command(
     for number, (label, variant, settings) in enumerate(plans, 1):
         print_progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
         rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), first=not rows)))
-    skipped = {name_of_run(settings): why for settings, why in skip_reasons.items() if why}
+    skipped = {name_of_run(settings): reason for settings, reason in skip_reasons.items() if reason}
     table = build_table(spec, rows)
     document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
     saved = ""

@@ -59,12 +59,12 @@ def command(
     }
     # If no case can run on these servers, probing for the broken variant below reports the reason.
     skipped = {
-        name: why
+        name: reason
         for name, resolved in resolved_settings.items()
-        if (why := why_unusable(spec, resolved, requested_backends))
+        if (reason := why_unusable(spec, resolved, requested_backends))
     }
     runnable = [resolved for name, resolved in resolved_settings.items() if name not in skipped]
-    run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
+    run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs_dir=runs_path)
     urls, scale = probe_backends(backends, spec, runnable or [spec.variant_settings("broken")], scale)
     seed = choose_seed(seed)
     cases: list[CaseResult] = []

@@ -71,8 +71,8 @@ def command(
             lesson = ["", f"Root cause: {drill.right.rstrip('.')}.", *filter(None, [" ".join(drill.lesson.split())])]
         return "\n".join([wrap_report(format_pair(pair)), *compared, *map(wrap_report, lesson)])
 
-    if not pair.as_expected and (why := overload_warning(scale, incident.spec.scenario.core_share)):
-        print_progress(f"{slug}: {why}")
+    if not pair.as_expected and (warning := overload_warning(scale, incident.spec.scenario.core_share)):
+        print_progress(f"{slug}: {warning}")
     print_result(
         {
             **dict(zip(pair.__struct_encode_fields__, msgspec.structs.astuple(pair), strict=True)),

@@ -53,11 +53,11 @@ class RehearsalResult(msgspec.Struct, frozen=True):
 
 
 class Rehearsal:
-    """Rehearses incidents one at a time, with their records under `runs`. Call `close` after the last one."""
+    """Rehearses incidents one at a time, with their records under `runs_dir`. Call `close` after the last one."""
 
-    def __init__(self, runs: Path) -> None:
+    def __init__(self, runs_dir: Path) -> None:
         self._view_changed = asyncio.Event()
-        self._runs = IncidentRuns(runs, self._on_view_change, lambda _text, _bad: None, RunDefaults())
+        self._runs = IncidentRuns(runs_dir, self._on_view_change, lambda _text, _bad: None, RunDefaults())
 
     def _on_view_change(self, _view: IncidentView) -> None:
         self._view_changed.set()
@@ -116,7 +116,7 @@ class Rehearsal:
         pair = (
             compare_pair(load_incident(slug).spec, broken, fixed) if broken is not None and fixed is not None else None
         )
-        succeeded, problem = (pair.as_expected, pair.why) if pair is not None else (False, "")
+        succeeded, problem = (pair.as_expected, pair.reason) if pair is not None else (False, "")
         failure = failure or next((outcome.error for outcome in outcomes if outcome is not None and outcome.error), "")
         return RehearsalResult(
             slug, succeeded, verdicts, startup_s, gap_s, elapsed_s, failure or problem, bool(failure)
@@ -129,7 +129,7 @@ def _verdict(outcome: Outcome | None) -> str:
     return f"{outcome.verdict} {outcome.violations.count}" if outcome.violations.count else outcome.verdict
 
 
-def format_rehearsal(result: RehearsalResult, runs: Path) -> str:
+def format_rehearsal(result: RehearsalResult, runs_dir: Path) -> str:
     """Format a result for the presenter: whether the incident is ready, and the fallback if it is not."""
     verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in result.verdicts.items())
     headline = (
@@ -143,13 +143,13 @@ def format_rehearsal(result: RehearsalResult, runs: Path) -> str:
             f"there is a {result.gap_s:.0f} s wait between the broken and fixed runs: use the time to discuss the fixes"
         )
     if not result.succeeded:
-        more.append(describe_fallback(runs, result.slug))
+        more.append(describe_fallback(runs_dir, result.slug))
     return "\n".join([headline, *(f"{'':<26} {text}" for text in more)])
 
 
-def describe_fallback(runs: Path, slug: str) -> str:
+def describe_fallback(runs_dir: Path, slug: str) -> str:
     """Describe what the demo will show if the incident fails again."""
-    recorded_pair = last_good_pair(runs, slug)
+    recorded_pair = last_good_pair(runs_dir, slug)
     if recorded_pair is None:
         return "there is no recording to fall back on: rehearse again, or skip this incident"
     return f"if the incident fails again, the demo replays the runs {recording_label(str(recorded_pair[0]))}"

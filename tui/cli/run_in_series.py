@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from scenarios.watch.request import RunOptions
 
 
-def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
-    """Run an incident once, and store its records under the directory `runs`.
+def run_one(incident: Incident, options: RunOptions, runs_dir: Path, *, first: bool) -> Outcome:
+    """Run an incident once, and store its records under the directory `runs_dir`.
 
     `first` marks the first run of the series, which propagates `EnvironmentFailed`. Later runs return an ERROR outcome.
     """
@@ -34,7 +34,7 @@ def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool)
     from scenarios.spec.model import resolve_settings
 
     try:
-        return run(incident, options, runs)
+        return run(incident, options, runs_dir)
     except EnvironmentFailed as error:
         if first:  # no verdict is lost, and the later runs would fail the same way
             raise
@@ -44,7 +44,7 @@ def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool)
         )
 
 
-def run_autoscaled(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
+def run_autoscaled(incident: Incident, options: RunOptions, runs_dir: Path, *, first: bool) -> Outcome:
     """Like `run_one`, but raise the scale to what the machine's load requires.
 
     If the run is VACUOUS (it proved nothing) and its workload did not finish, retry once with a larger scale, unless
@@ -57,7 +57,7 @@ def run_autoscaled(incident: Incident, options: RunOptions, runs: Path, *, first
     if required_scale > options.scale:
         print_progress(f"{slug}: {scale_notice(required_scale)}")
         options = replace(options, scale=required_scale)
-    outcome = run_one(incident, options, runs, first=first)
+    outcome = run_one(incident, options, runs_dir, first=first)
     if (
         outcome.verdict != "VACUOUS"
         or retry_scale(options.scale) <= options.scale
@@ -67,4 +67,4 @@ def run_autoscaled(incident: Incident, options: RunOptions, runs: Path, *, first
     print_progress(
         f"{slug}: the run ended before its workload finished; retrying with --scale {retry_scale(options.scale):g}"
     )
-    return run_one(incident, replace(options, scale=retry_scale(options.scale)), runs, first=False)
+    return run_one(incident, replace(options, scale=retry_scale(options.scale)), runs_dir, first=False)

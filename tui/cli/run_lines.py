@@ -47,15 +47,15 @@ def _announced_state(run: RunView) -> tuple[object, ...]:
     )
 
 
-def run_with_announcements(slug: str, options: RunOptions, runs: Path) -> int:
+def run_with_announcements(slug: str, options: RunOptions, runs_dir: Path) -> int:
     """Run an incident with live announcements, and return the exit code of its verdict."""
-    return asyncio.run(_run(slug, options, runs))
+    return asyncio.run(_run(slug, options, runs_dir))
 
 
-async def _run(slug: str, options: RunOptions, runs: Path) -> int:
+async def _run(slug: str, options: RunOptions, runs_dir: Path) -> int:
     announcer = RunAnnouncer(options.variant)
     incident_runs = IncidentRuns(
-        runs,
+        runs_dir,
         announcer.on_view_change,
         lambda text, is_error: print_line(plain(text)),
         RunDefaults(options.seed, options.scale, options.backends),

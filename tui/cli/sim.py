@@ -122,7 +122,7 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
 @click.option(
     "--break",
     "--bug",
-    "mistakes",
+    "bugs",
     multiple=True,
     metavar="BUG",
     callback=list_bugs_if_requested,
@@ -169,7 +169,7 @@ def command(
     faults: str | None,
     script: str,
     calm: bool,
-    mistakes: tuple[str, ...],
+    bugs: tuple[str, ...],
     gossip_checks: bool,
     tuning: tuple[TuningChange, ...],
     jobs: int,
@@ -194,7 +194,7 @@ def command(
         nodes=nodes,
         steps=default_steps if steps is None else steps,
         faults=parse_fault_kinds(faults or default_faults),
-        mistakes=tuple(corrected_spelling(name, known) for name in mistakes),
+        mistakes=tuple(corrected_spelling(name, known) for name in bugs),
         calm=calm,
         tuning=tuning,
         gossip_checks=gossip_checks,
@@ -211,7 +211,7 @@ def command(
     print(
         json.dumps(report, ensure_ascii=False)
         if as_json
-        else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(mistakes)))
+        else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(bugs)))
     )
     if write_error:
         print_error(write_error, ENVIRONMENT)

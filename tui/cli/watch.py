@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from tui.app import FaultlineApp
 
 
-def watch_run(slug: str, options: RunOptions, runs: Path, *, theme: str, ascii_only: bool) -> int:
+def watch_run(slug: str, options: RunOptions, runs_dir: Path, *, theme: str, ascii_only: bool) -> int:
     """Show a run until the user quits. Return the exit code of the runs started here, or 0 if there were none."""
     from tui.cli.dashboard import require_terminal
 
@@ -29,7 +29,7 @@ def watch_run(slug: str, options: RunOptions, runs: Path, *, theme: str, ascii_o
     pane = 1 + SIDES.index(options.variant)
     ui = UiState(screen="run", pane=pane, ascii=ascii_only, has_lab=False)
     ui = ui.updated(IncidentState(slug=slug, side=options.variant))
-    return asyncio.run(_watch(slug, options, runs, theme, ui))
+    return asyncio.run(_watch(slug, options, runs_dir, theme, ui))
 
 
 def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
@@ -50,16 +50,16 @@ def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     )
 
 
-async def _run_dashboard(ui: UiState, theme: str, runs: Path, begin: Callable[[FaultlineApp], None]) -> int:
+async def _run_dashboard(ui: UiState, theme: str, runs_dir: Path, begin: Callable[[FaultlineApp], None]) -> int:
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
 
     session = IdleSession()
-    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir)], begin))
     return INTERRUPTED if await run_app(app, session) else GOOD
 
 
-async def _watch(slug: str, options: RunOptions, runs: Path, theme: str, ui: UiState) -> int:
+async def _watch(slug: str, options: RunOptions, runs_dir: Path, theme: str, ui: UiState) -> int:
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
     from tui.cli.watch_summary import summarize_session
@@ -70,7 +70,7 @@ async def _watch(slug: str, options: RunOptions, runs: Path, theme: str, ui: UiS
 
     defaults = RunDefaults(options.seed, options.scale, options.backends)
     session = IdleSession()
-    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, defaults)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs_dir, defaults)], begin))
     signalled = await run_app(app, session)
     lines, code = summarize_session(slug, app.context.controller(IncidentsMode).runs.latest_runs)
     for line in lines:

@@ -57,16 +57,21 @@ def _marks(
     outline: Outline, hits: SearchMatches | None, length_us: Micros, cells: int, *, ascii: bool
 ) -> dict[int, Span]:
     """Return the marks by cell: chapters or search matches, leader terms, and periods without a leader."""
-    no_leader_glyph, chapter, harm = "%+x" if ascii else "▒┼✖"
+    no_leader_glyph, chapter, violation_glyph = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
         _column(at_us, length_us, cells): (chapter, "title") for at_us in (hits.at_us if hits is not None else ())
     }
     # Of simultaneous marks, the chapter (the cause) sorts before the leader change.
     marks = [
-        (begins.at_us, 0, harm if begins.is_violation else chapter, "bad" if begins.is_violation else "title")
+        (
+            begins.at_us,
+            0,
+            violation_glyph if begins.is_violation else chapter,
+            "bad" if begins.is_violation else "title",
+        )
         for begins in outline.chapters[1:]
     ]
-    marks = [mark for mark in marks if hits is None or mark[2] == harm]
+    marks = [mark for mark in marks if hits is None or mark[2] == violation_glyph]
     marks += [
         (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, no_leader_glyph, "bad")
         for led in outline.leader_spans

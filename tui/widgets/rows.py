@@ -38,7 +38,10 @@ STRIPS_MAX = 500  # the size of the line cache: several screenfuls
 
 
 class RowPane(Widget):
-    """Displays rows, with a titled border if `framed`. The content area is `cells` wide and `lines_free` high."""
+    """Displays rows, with a titled border if `framed`. The content area is `cells` wide and `lines_free` high.
+
+    `pane` is the name that the widget's messages carry, and `sheet` resolves the style names in its rows.
+    """
 
     ALLOW_SELECT = False
     can_focus = False
@@ -110,9 +113,9 @@ class RowPane(Widget):
         """Whether the rows were computed for the current size."""
         return self._shown_size == self.outer_size
 
-    def restyle(self, sheet: ThemeStyles) -> None:
+    def restyle(self, theme_styles: ThemeStyles) -> None:
         """Apply a new theme and repaint everything."""
-        self._theme_styles = sheet
+        self._theme_styles = theme_styles
         self.refresh()
 
     def show(self, rows: Sequence[Row], head: Row = BLANK, foot: Row = BLANK, is_focused: bool = False) -> int:
@@ -129,15 +132,15 @@ class RowPane(Widget):
         old = self._rows
         self._rows = lines
         changed = [y for y, (new, previous) in enumerate(zip_longest(lines, old)) if new != previous]
-        if self._selection is not None and any(self._selection.on(y) != (0, 0) for y in changed):
+        if self._selection is not None and any(self._selection.columns_on_line(y) != (0, 0) for y in changed):
             self.deselect()  # the selected text has changed
         if changed and width:
             self.refresh(*_regions(changed, width))
         return len(changed)
 
-    def _in_frame(self, rows: list[Row], head: Row, foot: Row, lit: bool) -> list[Row]:
+    def _in_frame(self, rows: list[Row], head: Row, foot: Row, is_focused: bool) -> list[Row]:
         """Add the border. Its top and bottom are ordinary rows, so a new title repaints only one line."""
-        style = "frame.lit" if lit else "frame"
+        style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
         width = self.outer_size.width
         available = self.lines_free
@@ -207,7 +210,7 @@ class RowPane(Widget):
 
     def _selected_columns(self, y: int) -> tuple[int, int]:
         """Return the start and end column of the selection on line `y`."""
-        return self._selection.on(y) if self._selection is not None else (0, 0)
+        return self._selection.columns_on_line(y) if self._selection is not None else (0, 0)
 
     def render_line(self, y: int) -> Strip:
         sheet = self._theme_styles

@@ -23,7 +23,7 @@ class Selection(NamedTuple):
     left: int
     right: int
 
-    def on(self, line: int) -> tuple[int, int]:
+    def columns_on_line(self, line: int) -> tuple[int, int]:
         """Return the start and end column of the selection on `line`, or (0, 0) if it has none."""
         top, bottom = sorted((self.first, self.last))
         if not top.line <= line <= bottom.line:
@@ -36,7 +36,7 @@ class Selection(NamedTuple):
         """Return the selected text, without trailing spaces and common indentation."""
         top, bottom = sorted((self.first, self.last))
         first, *more = [
-            _slice_cells(row, *self.on(line)).rstrip()
+            _slice_cells(row, *self.columns_on_line(line)).rstrip()
             for line, row in enumerate(rows)
             if top.line <= line <= bottom.line
         ] or [""]

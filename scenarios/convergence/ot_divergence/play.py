@@ -33,14 +33,14 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     draft = DRAFT.split()
     bob = BOB.split()
     revised = [
-        (do, word)
+        (action, word)
         for pair in zip(reversed(draft), bob, strict=False)
-        for do, word in zip(("delete", "insert"), pair, strict=True)
+        for action, word in zip(("delete", "insert"), pair, strict=True)
     ]
     return [
         *({"by": "draft", "do": "insert", "word": word} for word in draft),
         *({"by": "alice", "do": "insert", "word": word} for word in ALICE.split()),
-        *({"by": "bob", "do": do, "word": word} for do, word in revised),
+        *({"by": "bob", "do": action, "word": word} for action, word in revised),
         {"by": "carol", "do": "insert", "word": CAROL},
     ]
 

@@ -63,11 +63,11 @@ class ServerSession:
 
     @property
     def _policy(self) -> Policy:
-        toggle = self._process.setting
+        setting = self._process.setting
         return Policy(
-            transforms_remote_ops=toggle("client_buffer") == "on",
-            uses_server_tie_break=toggle("transform") == "tp1",
-            has_local_echo=toggle("wait_ack") == "off",
+            transforms_remote_ops=setting("client_buffer") == "on",
+            uses_server_tie_break=setting("transform") == "tp1",
+            has_local_echo=setting("wait_ack") == "off",
         )
 
     async def open(self) -> None:

@@ -123,7 +123,7 @@ class Promoter:
             return False
 
 
-def _build_detector(decider: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
-    """Build a failure detector for the primary. `decider` names its algorithm (see `DETECTOR_ALGORITHMS`)."""
-    policy = DetectPolicy(decider=decider, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
+def _build_detector(algorithm: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
+    """Build a failure detector for the primary. `algorithm` is a value of `DETECTOR_ALGORITHMS`."""
+    policy = DetectPolicy(decider=algorithm, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
     return FailureDetector(policy, [PRIMARY])

@@ -32,7 +32,9 @@ def test_broken_terms_rise_for_ten_seconds_and_fixed_has_no_election(real_runs: 
 async def test_fixing_the_timeouts_manually_ends_the_storm(tmp_path: Path) -> None:
     """Apply the drill's fix during the flap. Each node adopts the new timeouts as it receives them."""
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5), str(tmp_path)))
-    run = await watch(session, lambda run: any(fault.do == "slow" and fault.ms == 10_000 for fault in run.faults))
+    run = await watch(
+        session, lambda run: any(fault.fault_type == "slow" and fault.duration_ms == 10_000 for fault in run.faults)
+    )
     for command in ("set election_ms 300", "set spread wide", "set heartbeat T/3"):
         session.submit(command)
     run = await watch(session, run=run)

@@ -47,7 +47,15 @@ def test_manual_skew_is_one_step_and_heal_ends_it(tmp_path: Path) -> None:
         return FaultStep(
             -2,
             fault,
-            **{"on": None, "at_ms": None, "after_ms": 0, "ms": None, "delay_ms": 0, "jitter_ms": 0, **numbers},
+            **{
+                "trigger": None,
+                "at_ms": None,
+                "after_ms": 0,
+                "duration_ms": None,
+                "delay_ms": 0,
+                "jitter_ms": 0,
+                **numbers,
+            },
         )
 
     assert clocks.execute(Skew(targets=("w1",), skew_us=-500_000), adopt, {"w1"}) == "skew w1 -500ms"

@@ -44,8 +44,8 @@ class Run:
         )
         self.later: list[Callable[[], None]] = []
 
-    def _adopt(self, fault: Fault, ms: float | None, delay_ms: float, jitter_ms: float) -> FaultStep:
-        return FaultStep(MANUAL_INDEX, fault, None, None, 0.0, ms, delay_ms, jitter_ms)
+    def _adopt(self, fault: Fault, duration_ms: float | None, delay_ms: float, jitter_ms: float) -> FaultStep:
+        return FaultStep(MANUAL_INDEX, fault, None, None, 0.0, duration_ms, delay_ms, jitter_ms)
 
     def _later(self, _ms: float, do: Callable[[], None]) -> None:
         self.later.append(do)
@@ -53,13 +53,13 @@ class Run:
     def obey(self, text: str) -> str:
         said = self.hand.execute(parse(text, RUN))
         for injector in (self.calls, self.bytes):
-            self.injectors.applied(injector.name, injector.version, 1)
+            self.injectors.on_rules_applied(injector.name, injector.version, 1)
         return said
 
     def heal(self, *names: str) -> str:
         said = self.hand.heal(names)
         for injector in (self.calls, self.bytes):
-            self.injectors.applied(injector.name, injector.version, 1)
+            self.injectors.on_rules_applied(injector.name, injector.version, 1)
         return said
 
     @property
@@ -113,7 +113,7 @@ def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
     run.calls.rules = {}
     run.injectors.resync("x1")
     assert run.calls.rules.keys() == run.calls.pairs
-    run.injectors.applied("x1", run.calls.version, 1)
+    run.injectors.on_rules_applied("x1", run.calls.version, 1)
     assert run.told == [("landed", "cut", "w1 > payd"), ("landed", "cut", "payd > w1")]
 
 
@@ -156,6 +156,6 @@ def test_active_faults_end_with_the_run(tmp_path: Path) -> None:
     ManualLinkFaults(injectors, run._adopt, lambda word: (word,), frozenset(), frozenset()).execute(
         parse("cut w1 | payd", RUN)
     )
-    injectors.applied("x1", 1, 1)
+    injectors.on_rules_applied("x1", 1, 1)
     log.close(2)
     assert [phase for phase, _, _ in run.told] == ["landed", "ended"]

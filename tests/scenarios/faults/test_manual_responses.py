@@ -56,7 +56,7 @@ class Run:
         return said
 
     def applied(self) -> None:
-        self.timeline.applied("x1", self.proxy.version)
+        self.timeline.on_rules_applied("x1", self.proxy.version)
         self.response_faults.set_faults(self.proxy.rules.get(LINK, LinkRule(LinkFault(*LINK))).response_faults)
 
     def call(self, number: int, **args: str) -> float | None:

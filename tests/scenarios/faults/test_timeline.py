@@ -269,10 +269,10 @@ async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) 
     [(version, rules)] = injector.applied_rules
     assert set(rules) == injector.pairs
     assert all(rule.fault.cut for rule in rules.values())
-    timeline.applied("x1", version)
+    timeline.on_rules_applied("x1", version)
     assert phases(tmp_path) == [(0, "landed")]
     await injector.healed.wait()
-    timeline.applied("x1", injector.applied_rules[-1][0])
+    timeline.on_rules_applied("x1", injector.applied_rules[-1][0])
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
     assert Records(tmp_path).fault_log()[0]["who"] == ["x1"]
 
@@ -283,11 +283,11 @@ async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Pa
         Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), injector=injector
     )
     timeline.on_trace_event("lock.acquired", "w2")
-    timeline.applied("x1", injector.applied_rules[-1][0])  # the last version counts for both
+    timeline.on_rules_applied("x1", injector.applied_rules[-1][0])  # the last version counts for both
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
     await passed(10)
     assert {pair for pair, rule in injector.applied_rules[-1][1].items() if rule.fault.cut} == {("w1", "redis")}
-    timeline.applied("x1", injector.applied_rules[-1][0])
+    timeline.on_rules_applied("x1", injector.applied_rules[-1][0])
     timeline.close()
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended"), (1, "ended")]
 
@@ -310,7 +310,7 @@ def test_reset_is_instantaneous(tmp_path: Path) -> None:
     timeline.on_trace_event("a", "w2")
     [(version, rules)] = injector.applied_rules
     assert {pair: rule.resets for pair, rule in rules.items()} == {("w1", "redis"): 1}
-    timeline.applied("x1", version)
+    timeline.on_rules_applied("x1", version)
     timeline.close()
     assert phases(tmp_path) == [(0, "landed")]
 

@@ -26,7 +26,7 @@ RAFT = {**STALE.variant_settings("canonical"), "lock": "raft"}
 
 def card_with(fault: Fault) -> IncidentSpec:
     return msgspec.structs.replace(
-        STALE, backends={"kv": Backend(use="x", kind="etcd", count=3)}, faults=(*STALE.faults, fault)
+        STALE, backends={"kv": Backend(description="x", kind="etcd", count=3)}, faults=(*STALE.faults, fault)
     )
 
 

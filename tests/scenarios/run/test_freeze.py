@@ -24,7 +24,7 @@ async def test_original_fault_has_the_same_effect_after_a_long_freeze(real_runs:
     outcome = outcome_of(run)
     assert (outcome.verdict, outcome.violations.count, outcome.manual_action_log) == ("FAIL", 10, ("pause w1",))
     assert outcome.run_dir.endswith("-changed")  # so it does not count as the variant's last run
-    assert [(fault.do, fault.target, fault.ms) for fault in run.faults] == [("pause", "w1", 2_500.0)]
+    assert [(fault.fault_type, fault.target, fault.duration_ms) for fault in run.faults] == [("pause", "w1", 2_500.0)]
 
 
 @pytest.mark.exhaustive

@@ -116,4 +116,4 @@ def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
     assert found.urls("kv1", peers) == found.urls("kv2", peers) == {"kv": behind}
     assert found.urls("w1", urls) == urls
     (one, _) = found.injectors(lambda name, order: None)
-    assert one.pairs == found.streams == {("kv1", "kv2"), ("kv2", "kv1")}
+    assert one.pairs == found.stream_links == {("kv1", "kv2"), ("kv2", "kv1")}

@@ -20,12 +20,12 @@ from scenarios.spec.links import LinkRule
 from tests.cluster.backends.etcd.real import ETCD
 
 PARAMS = RunParams("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)
-KV = Backend(use="x", kind="etcd", count=3, timers_ms={"election": "$election_ms", "heartbeat": 20})
+KV = Backend(description="x", kind="etcd", count=3, timers_ms={"election": "$election_ms", "heartbeat": 20})
 BACKENDS = {
     "kv": KV,
-    "locks": Backend(use="x", count=3),
-    "redis": Backend(use="x"),
-    "db": Backend(use="x", kind="ringstore", count=3),
+    "locks": Backend(description="x", count=3),
+    "redis": Backend(description="x"),
+    "db": Backend(description="x", kind="ringstore", count=3),
 }
 
 
@@ -68,7 +68,7 @@ def test_setting_change_reaches_the_group_that_uses_it(tmp_path: Path) -> None:
 
 def test_backend_unused_by_the_settings_has_no_servers(tmp_path: Path) -> None:
     with ExitStack() as stack:
-        assert prepared(tmp_path, stack, kv=Backend(use="x", kind="etcd", when="lock=redis")).names == ()
+        assert prepared(tmp_path, stack, kv=Backend(description="x", kind="etcd", when="lock=redis")).names == ()
 
 
 @pytest.mark.parametrize(
@@ -163,7 +163,7 @@ def test_missing_package_error_includes_the_install_command(
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == missing else object())
     monkeypatch.setattr("cluster.runtime.extras.install_command", lambda extra: f"pipx inject {extra}")
     with pytest.raises(EnvironmentFailed) as caught:
-        check_packages({"bus": Backend(use="x", kind=kind)}, {})
+        check_packages({"bus": Backend(description="x", kind=kind)}, {})
     assert (
         str(caught.value) == f"this incident needs {missing} from the 'incidents' extra: pipx inject incidents{instead}"
     )

@@ -170,4 +170,4 @@ def test_process_cannot_have_a_proxys_name() -> None:
 def test_fault_reason_contains_no_duration(found: CatalogEntry) -> None:
     """The reason is shown next to the fault's duration, which is scaled up on a busy machine."""
     assert found.spec is not None
-    assert not [fault.why for fault in found.spec.faults if re.search(r"\d s\b", fault.why)]
+    assert not [fault.reason for fault in found.spec.faults if re.search(r"\d s\b", fault.reason)]

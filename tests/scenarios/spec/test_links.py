@@ -9,9 +9,9 @@ from scenarios.spec.links import (
     ActiveLinkFault,
     Link,
     LinkRule,
+    LinkTarget,
     Pair,
     ResponseFault,
-    Sides,
     crossing_pairs,
     parse_link_target,
     parse_one_way_link,
@@ -27,12 +27,12 @@ ROLES = {"kv.leader": ("kv2",), "kv.followers": ("kv1", "kv3"), "kv": GROUPS["kv
 @pytest.mark.parametrize(
     ("target", "sides"),
     [
-        ("a b | c d", Sides((("a", "b"), ("c", "d")), one_way=False)),
-        ("a|b|c", Sides((("a",), ("b",), ("c",)), one_way=False)),
-        ("a>b", Sides((("a",), ("b",)), one_way=True)),
+        ("a b | c d", LinkTarget((("a", "b"), ("c", "d")), one_way=False)),
+        ("a|b|c", LinkTarget((("a",), ("b",), ("c",)), one_way=False)),
+        ("a>b", LinkTarget((("a",), ("b",)), one_way=True)),
         (
             "kv.leader > kv.followers.1 kv.leader+1",
-            Sides((("kv.leader",), ("kv.followers.1", "kv.leader+1")), one_way=True),
+            LinkTarget((("kv.leader",), ("kv.followers.1", "kv.leader+1")), one_way=True),
         ),
         ("a", None),
         ("a | ", None),
@@ -42,7 +42,7 @@ ROLES = {"kv.leader": ("kv2",), "kv.followers": ("kv1", "kv3"), "kv": GROUPS["kv
         ("", None),
     ],
 )
-def test_sides_are_parsed_as_on_the_command_line(target: str, sides: Sides | None) -> None:
+def test_sides_are_parsed_as_on_the_command_line(target: str, sides: LinkTarget | None) -> None:
     assert parse_link_target(target) == sides
 
 

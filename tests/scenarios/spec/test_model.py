@@ -205,7 +205,7 @@ def test_former_value_name_is_accepted() -> None:
 
 def test_invalid_combination_is_rejected_with_a_reason() -> None:
     card = load_incident("stale-lock-holder").spec
-    with pytest.raises(UsageError, match=re.escape(f"lock=redlock5 with fencing=on: {card.conflicts[0].why}")):
+    with pytest.raises(UsageError, match=re.escape(f"lock=redlock5 with fencing=on: {card.conflicts[0].reason}")):
         resolve_settings(card, "canonical", ["lock=redlock5"])
 
 
@@ -213,7 +213,7 @@ def test_setting_that_is_invalid_alone_has_a_reason() -> None:
     found = {name_of_run(settings): why for settings, why in plan_runs(load_incident("lock-leak-crash").spec).items()}
     assert [setting for setting, why in found.items() if why] == ["crash=midway"]
     assert any(
-        found["crash=midway"].endswith(conflict.why) for conflict in load_incident("lock-leak-crash").spec.conflicts
+        found["crash=midway"].endswith(conflict.reason) for conflict in load_incident("lock-leak-crash").spec.conflicts
     )
     assert found["ttl=2s"] == ""
 

@@ -22,7 +22,7 @@ def test_no_answer_explains_why_it_is_wrong() -> None:
     card = load_incident("stale-lock-holder").spec
     wrong = next(diagnosis for diagnosis in card.drill.diagnoses if diagnosis.why_not)
     assert wrong.why_not not in wrong.text
-    assert Answer(wrong.text, right=False, why=wrong.why_not) in build_questions(card).causes
+    assert Answer(wrong.text, right=False, explanation=wrong.why_not) in build_questions(card).causes
 
 
 def test_position_of_the_right_answer_varies() -> None:

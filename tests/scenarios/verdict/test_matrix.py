@@ -66,7 +66,7 @@ def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
 def test_invalid_combination_is_skipped_with_a_reason() -> None:
     skipped = {settings: why for settings, why in plan_runs(with_matrix("lock", "fencing")).items() if why}
     assert list(skipped) == [("lock=redlock5", "fencing=on")]
-    assert load_incident("stale-lock-holder").spec.conflicts[0].why in skipped["lock=redlock5", "fencing=on"]
+    assert load_incident("stale-lock-holder").spec.conflicts[0].reason in skipped["lock=redlock5", "fencing=on"]
 
 
 def test_spec_without_a_matrix_has_no_combinations() -> None:

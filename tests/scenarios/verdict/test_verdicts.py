@@ -259,7 +259,7 @@ def test_a_pair_with_too_few_violations_says_so(tmp_path: Path) -> None:
     assert (found.as_expected, found.same_faults) == (False, True)
     assert format_pair(found).endswith("✗ the broken run had 2 violations; expected at least 10")
     enough = compare_pair(card, replace(broken, violations=replace(broken.violations, count=10)), canonical)
-    assert (enough.as_expected, enough.why) == (True, "")
+    assert (enough.as_expected, enough.reason) == (True, "")
 
 
 @pytest.mark.parametrize("name", ["../outside.txt", "link.txt", "{outside}", "a\0b"])

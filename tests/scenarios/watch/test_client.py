@@ -133,7 +133,7 @@ async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     await session.close()
     assert run.outcome is not None
     assert (run.outcome.verdict, run.outcome.manual_action_log) == ("FAIL", ("drop_response checkout > payd",))
-    assert [(fault.do, fault.hits, bool(fault.ended_ns)) for fault in run.faults if fault.step < 0] == [
+    assert [(fault.fault_type, fault.hits, bool(fault.ended_ns)) for fault in run.faults if fault.step < 0] == [
         ("drop_response", 2, True)
     ]
 
@@ -161,7 +161,7 @@ async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert [(fault.do, fault.target, describe_window_position(run, fault)) for fault in run.faults] == [
+    assert [(fault.fault_type, fault.target, describe_window_position(run, fault)) for fault in run.faults] == [
         ("pause", "w1", "inside the window")
     ]
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)

@@ -26,7 +26,7 @@ def test_captions_follow_the_records() -> None:
         for side in ("broken", "canonical")
     }
     assert said["broken"][:2] == said["canonical"][:2]
-    by_trigger = {sentence.on: sentence.text for sentence in _demo().captions}
+    by_trigger = {sentence.trigger: sentence.text for sentence in _demo().captions}
     assert said["broken"][-1] == by_trigger["counter > 0"].format(number=10)
     assert said["canonical"][-1] == by_trigger["ledger/payd:rejected"]
     assert len({*said["broken"]}) == len(moments)
@@ -64,7 +64,7 @@ def test_caption_numbers_have_thousands_separators() -> None:
         right="",
         wrong=(),
         counter=HeadlineNumber(title="", counter="charged"),
-        captions=(Caption(on="counter > 4", text="{number} and {bad}"),),
+        captions=(Caption(trigger="counter > 4", text="{number} and {bad}"),),
     )
     many = replace(BROKEN, workload_start_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
     assert current_caption(many, demo, "") == "4 995 and 0"
@@ -86,8 +86,8 @@ def test_each_caption_stays_long_enough_to_read() -> None:
         wrong=(),
         counter=HeadlineNumber(title="", counter=""),
         captions=(
-            *(Caption(on=on, text=says) for on, says in moments.items()),
-            Caption(on="verdict:FAIL", text="gone"),
+            *(Caption(trigger=on, text=says) for on, says in moments.items()),
+            Caption(trigger="verdict:FAIL", text="gone"),
         ),
     )
     pause = ObservedFault(0, "pause", "db3", "", None, 15 * s, 17 * s)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.catalog import load_incident
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.spec.view import Column, ColumnStage, View
-from scenarios.watch.differences import Change, Row, Texts, Value, bad_in_both_runs, compare_runs, format_cell
+from scenarios.watch.differences import Change, FinalTexts, Row, Value, bad_in_both_runs, compare_runs, format_cell
 from scenarios.watch.messages import RunDescription
 from scenarios.watch.run_view import Cell, RunView
 from tests.tui.golden.recorded_runs import incidents_at
@@ -180,7 +180,7 @@ def test_diverged_texts_are_shown_with_the_typed_input() -> None:
         }
         return replace(run, description=replace(run.description, view=view), rows=rows, counters=())
 
-    assert compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == Texts(
+    assert compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == FinalTexts(
         {"alice": "GOOD", "bob": "night"}, torn, whole
     )
     other = compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "MORE")).texts

@@ -84,7 +84,7 @@ def test_only_own_command_results_are_reported() -> None:
 
 def test_commands_are_suggested_only_to_operators() -> None:
     assert "restart all" not in heard(Announcer(), views.crashed_follower(), 0)[-1]
-    assert "restart all" in heard(Announcer(advises=True), views.crashed_follower(), 0)[-1]
+    assert "restart all" in heard(Announcer(suggest_commands=True), views.crashed_follower(), 0)[-1]
 
 
 def test_tuning_is_announced_only_to_the_other_clients():

@@ -545,7 +545,7 @@ def build_incident_details(incident: ListedIncident) -> IncidentDetails:
         root_cause=spec.drill.right,
         window=spec.window.what if spec.window is not None else "",
         runs_sequentially=spec.scenario.must_run_alone,
-        symptoms=tuple(observable.what for observable in spec.observables),
+        symptoms=tuple(observable.description for observable in spec.observables),
         fault_kinds=tuple(
             dict.fromkeys(
                 step.do for step in spec.faults if condition_holds(step.when, spec.variant_settings("broken"))

@@ -362,7 +362,7 @@ class IncidentView(ModeView, frozen=True):
 
         Example: ("ttl=2s", "holds taken before never expire").
         """
-        set_mid_run = {fault.target for fault in run.faults if fault.do == "set"}
+        set_mid_run = {fault.target for fault in run.faults if fault.fault_type == "set"}
         for setting in self.settings:
             assignment = f"{setting.name}={setting.fixed}"
             if (

@@ -9,8 +9,8 @@ import re
 import sys
 
 from cluster.core.errors import EnvironmentFailed
-from tui.tools.bench.pilot import EFFECT_WITHIN_S, START_WITHIN_S, Latencies, environment, press
-from tui.tools.bench.process_tree import DashboardProcesses, percent
+from tui.tools.bench.pilot import EFFECT_TIMEOUT_S, START_TIMEOUT_S, Latencies, environment, press
+from tui.tools.bench.process_tree import DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import ScreenCondition, Terminal
 
@@ -46,9 +46,9 @@ def measure_time_screen(
     ]
     terminal = Terminal(command, environment(), *size)
     try:
-        if terminal.until(_is_frozen, START_WITHIN_S) is None:
+        if terminal.until(_is_frozen, START_TIMEOUT_S) is None:
             title = " ".join(terminal.current_screen().row(0).split())
-            raise EnvironmentFailed(f"the debugger did not start within {START_WITHIN_S:.0f} s: {title[:300]}")
+            raise EnvironmentFailed(f"the debugger did not start within {START_TIMEOUT_S:.0f} s: {title[:300]}")
         processes = DashboardProcesses(terminal.pid)
         cpu: dict[str, dict[str, float]] = {}
         keys: Latencies = {}
@@ -56,8 +56,8 @@ def measure_time_screen(
         terminal.read_for(SETTLE_S)
         before = processes.usage()
         terminal.read_for(for_s)
-        cpu["4 time"] = percent(before, processes.usage())
-        if terminal.until(_is_frozen, START_WITHIN_S) is None:
+        cpu["4 time"] = cpu_percent_by_role(before, processes.usage())
+        if terminal.until(_is_frozen, START_TIMEOUT_S) is None:
             raise EnvironmentFailed("the cluster did not freeze again after the measurement")
         terminal.read_for(SETTLE_S)  # let the cursor move to the point where the cluster froze
         # Go to the first election, because some keys have no effect at either end of the timeline.
@@ -76,7 +76,7 @@ def measure_time_screen(
         for _ in range(round(for_s * REPEATS_PER_S)):
             terminal.type(arrow)
             terminal.read_for(1 / REPEATS_PER_S)
-        cpu[KEY_HELD] = percent(before, processes.usage())
+        cpu[KEY_HELD] = cpu_percent_by_role(before, processes.usage())
         return cpu, keys
     finally:
         terminal.type("qq")
@@ -93,7 +93,7 @@ def _seek_steady_traffic(terminal: Terminal) -> str:
     if terminal.until(_on_collapsed_row, 2 * THINK_S) is None:
         return UP
     terminal.type(ENTER)
-    if terminal.until(lambda screen: not _on_collapsed_row(screen), EFFECT_WITHIN_S) is None:
+    if terminal.until(lambda screen: not _on_collapsed_row(screen), EFFECT_TIMEOUT_S) is None:
         raise EnvironmentFailed("the collapsed rows at the end of the run did not expand")
     return DOWN
 

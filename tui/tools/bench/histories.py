@@ -20,33 +20,33 @@ class HistorySpec(msgspec.Struct, frozen=True):
     """The shape of a generated history.
 
     Attributes:
-        what: The label in the report.
+        label: The label in the report.
         operations: The total number of operations, divided evenly among the `keys` keys.
         clients: Concurrent clients per key.
-        fs: The operation types to sample from. Repeats increase the weight.
-        unknown: The probability that a write ends with an unknown outcome.
+        operation_types: The operation types to sample from. Repeats increase the weight.
+        unknown_probability: The probability that a write ends with an unknown outcome.
     """
 
-    what: str
+    label: str
     operations: int
     clients: int
     keys: int
-    fs: tuple[str, ...]
-    unknown: float = 0.0
+    operation_types: tuple[str, ...]
+    unknown_probability: float = 0.0
 
 
 class _Key:
     """One key and its clients. Each operation takes effect atomically between its invocation and its response."""
 
-    def __init__(self, load: HistorySpec, key: int, rng: random.Random) -> None:
-        self._load = load
+    def __init__(self, spec: HistorySpec, key: int, rng: random.Random) -> None:
+        self._spec = spec
         self._name = f"k{key}"
         self._rng = rng
-        self._free = [f"{key}.{client}" for client in range(load.clients)]
+        self._free = [f"{key}.{client}" for client in range(spec.clients)]
         self._pending: list[list[Any]] = []  # [process, f, value, (outcome, result) or None while not applied]
         self._state: str | None = None
         self._written = self._lost = 0
-        self.left = load.operations // load.keys
+        self.left = spec.operations // spec.keys
 
     @property
     def busy(self) -> bool:
@@ -60,13 +60,13 @@ class _Key:
             operation = self._rng.choice(self._pending)
             if operation[3] is not None:
                 return self._end(operation, *operation[3])
-            if operation[1] not in ("read", "get") and self._rng.random() < self._load.unknown:
+            if operation[1] not in ("read", "get") and self._rng.random() < self._spec.unknown_probability:
                 return self._end(operation, "info", operation[2])
             operation[3] = self._apply(operation[1], operation[2])
 
     def _begin(self) -> dict[str, Any]:
         process = self._free.pop(self._rng.randrange(len(self._free)))
-        f = self._rng.choice(self._load.fs)
+        f = self._rng.choice(self._spec.operation_types)
         self._written += 1
         self.left -= 1
         new = f"<{self._written}>"
@@ -102,13 +102,13 @@ class _Key:
         return record
 
 
-def generate_history(load: HistorySpec, seed: int) -> str:
+def generate_history(spec: HistorySpec, seed: int) -> str:
     """Generate a history as JSON lines."""
-    return "".join(msgspec.json.encode(record).decode() + "\n" for record in _records(load, random.Random(seed)))
+    return "".join(msgspec.json.encode(record).decode() + "\n" for record in _records(spec, random.Random(seed)))
 
 
-def _records(load: HistorySpec, rng: random.Random) -> Iterator[dict[str, Any]]:
-    keys = [_Key(load, key, rng) for key in range(load.keys)]
+def _records(spec: HistorySpec, rng: random.Random) -> Iterator[dict[str, Any]]:
+    keys = [_Key(spec, key, rng) for key in range(spec.keys)]
     while keys:
         key = rng.choice(keys)
         yield key.next_record()

@@ -48,19 +48,19 @@ class BenchLab:
     async def submit(self, text: str) -> None:
         await self._session.submit(text)
 
-    async def until(self, holds: Callable[[ClusterView], bool], description: str, within_s: float) -> None:
+    async def until(self, condition: Callable[[ClusterView], bool], description: str, timeout_s: float) -> None:
         """Wait like `wait_for`, but raise `EnvironmentFailed` on a timeout too."""
-        if not await self.wait_for(holds, description, within_s):
-            raise EnvironmentFailed(f"timed out after {within_s:g} s waiting for {description}")
+        if not await self.wait_for(condition, description, timeout_s):
+            raise EnvironmentFailed(f"timed out after {timeout_s:g} s waiting for {description}")
 
-    async def wait_for(self, holds: Callable[[ClusterView], bool], description: str, within_s: float) -> bool:
-        """Wait until `holds(view)` is true. Return False if that takes more than `within_s` seconds.
+    async def wait_for(self, condition: Callable[[ClusterView], bool], description: str, timeout_s: float) -> bool:
+        """Wait until `condition(view)` is true. Return False if that takes more than `timeout_s` seconds.
 
         Raise `EnvironmentFailed` if the lab stops; `description` names the condition in the message.
         """
         try:
-            async with asyncio.timeout(within_s):
-                while not holds(self.view):
+            async with asyncio.timeout(timeout_s):
+                while not condition(self.view):
                     if self._receiver.done():
                         raise EnvironmentFailed(f"the lab stopped while waiting for {description}")
                     self._view_changed.clear()

@@ -26,13 +26,12 @@ def describe_machine() -> dict[str, Any]:
     }
 
 
-def machine_line(found: dict[str, Any]) -> str:
+def format_machine(machine: dict[str, Any]) -> str:
     """Format a machine description as one line."""
-    libraries = ", ".join(f"{name} {version}" for name, version in found["libraries"].items())
-    python = f"{found['python']} ({'compiled' if found['compiled'] else 'interpreted'} hot path)"
-    return (
-        f"{found['cpu']}, {found['cores']} cores, {found['system']}, {python}, {libraries}, load {found['load_before']}"
-    )
+    libraries = ", ".join(f"{name} {version}" for name, version in machine["libraries"].items())
+    python = f"{machine['python']} ({'compiled' if machine['compiled'] else 'interpreted'} hot path)"
+    hardware = f"{machine['cpu']}, {machine['cores']} cores"
+    return f"{hardware}, {machine['system']}, {python}, {libraries}, load {machine['load_before']}"
 
 
 def _version(name: str) -> str:

@@ -17,10 +17,10 @@ from cluster.core.errors import EnvironmentFailed
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import ScreenCondition, Terminal
 
-START_WITHIN_S = 30.0
-EFFECT_WITHIN_S = 3.0
+START_TIMEOUT_S = 30.0
+EFFECT_TIMEOUT_S = 3.0
 # The delay between the keys of a typed line, as for a fast typist.
-TYPE_S = 0.06
+KEY_INTERVAL_S = 0.06
 
 Latencies = dict[str, list[float | None]]  # milliseconds by action; None for a timeout
 
@@ -55,17 +55,19 @@ class Pilot:
 
         def all_seen(screen: Screen) -> bool:
             now_s = time.monotonic()
-            seen_s.update({what: now_s for what, sight in conditions.items() if what not in seen_s and sight(screen)})
+            seen_s.update(
+                {label: now_s for label, condition in conditions.items() if label not in seen_s and condition(screen)}
+            )
             return len(seen_s) == len(conditions)
 
-        if self.terminal.until(all_seen, START_WITHIN_S) is None:
-            missing = next(what for what in conditions if what not in seen_s)
+        if self.terminal.until(all_seen, START_TIMEOUT_S) is None:
+            missing = next(label for label in conditions if label not in seen_s)
             screen_text = " ".join(" ".join(self.terminal.current_screen().rows).split())
             self.terminal.close()
             raise EnvironmentFailed(
-                f"the dashboard did not show {missing} within {START_WITHIN_S:.0f} s: {screen_text[:300]}"
+                f"the dashboard did not show {missing} within {START_TIMEOUT_S:.0f} s: {screen_text[:300]}"
             )
-        return StartupTimes(*(1_000 * (seen_s[what] - self.terminal.began_s) for what in conditions))
+        return StartupTimes(*(1_000 * (seen_s[label] - self.terminal.began_s) for label in conditions))
 
     def _ready(self, screen: Screen) -> bool:
         """Return whether the screen shows all nodes running and a leader."""
@@ -82,23 +84,23 @@ class Pilot:
 
 
 def press(terminal: Terminal, keys: str, condition: ScreenCondition) -> float | None:
-    """Type `keys`, and return the ms from the last key until the screen meets the condition `condition`.
+    """Type `keys`, and return the ms from the last key until the screen meets `condition`.
 
-    An escape sequence counts as one key. Return None if the effect does not appear within `EFFECT_WITHIN_S`.
+    An escape sequence counts as one key. Return None if the effect does not appear within `EFFECT_TIMEOUT_S`.
 
     The last key is typed only once `condition` is false, because the effect could not be timed otherwise. Raise
-    `EnvironmentFailed` if that does not happen within `START_WITHIN_S`.
+    `EnvironmentFailed` if that does not happen within `START_TIMEOUT_S`.
     """
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:
         terminal.type(key)
-        terminal.read_for(TYPE_S)
-    if terminal.until(lambda screen: not condition(screen), START_WITHIN_S) is None:
+        terminal.read_for(KEY_INTERVAL_S)
+    if terminal.until(lambda screen: not condition(screen), START_TIMEOUT_S) is None:
         raise EnvironmentFailed(
             f"the expected effect of {keys!r} is already on the screen, so its latency cannot be measured"
         )
     pressed_s = terminal.type(last)
-    at_s = terminal.until(condition, EFFECT_WITHIN_S)
+    at_s = terminal.until(condition, EFFECT_TIMEOUT_S)
     return None if at_s is None else 1_000 * (at_s - pressed_s)
 
 

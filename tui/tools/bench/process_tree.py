@@ -49,7 +49,7 @@ class DashboardProcesses:
         return Usage(at_s, {**cpu_s, "others": busy_s - sum(cpu_s.values())})
 
 
-def percent(before: Usage, after: Usage) -> dict[str, float]:
+def cpu_percent_by_role(before: Usage, after: Usage) -> dict[str, float]:
     """Return each role's CPU use between two readings, in percent of a core.
 
     Results are clamped at zero, because the kernel counts in ticks and "others" is a difference.

@@ -14,7 +14,7 @@ Progress = Callable[[str], None]
 class Target(msgspec.Struct, frozen=True):
     """A performance target. It is met if `measured` ≤ `limit`, or with `at_least`, if `measured` ≥ `limit`."""
 
-    what: str
+    label: str = msgspec.field(name="what")
     limit: float
     measured: float
     unit: str
@@ -30,7 +30,7 @@ class Target(msgspec.Struct, frozen=True):
     def line(self) -> str:
         mark = "✓" if self.met else "✗"
         relation = "≥" if self.at_least else "≤"
-        return f"  {mark} {self.what:<58} {self.measured:8.2f} {self.unit:<3} (target {relation} {self.limit:g})"
+        return f"  {mark} {self.label:<58} {self.measured:8.2f} {self.unit:<3} (target {relation} {self.limit:g})"
 
 
 class Report(msgspec.Struct, frozen=True):
@@ -42,22 +42,22 @@ class Report(msgspec.Struct, frozen=True):
 
 
 class Summary(msgspec.Struct, frozen=True):
-    """Quantiles of one metric. `late` counts the samples that timed out and were recorded as the timeout."""
+    """Quantiles of one metric. `timed_out` counts the samples that were recorded as the timeout."""
 
     count: int
     p50: float
     p90: float
     p99: float
     max: float
-    late: int = 0
+    timed_out: int = msgspec.field(default=0, name="late")
 
 
-def summarise(values: Sequence[float], late: int = 0) -> Summary:
+def summarise(values: Sequence[float], timed_out: int = 0) -> Summary:
     """Compute the nearest-rank quantiles of a non-empty sample. Each quantile is a measured value."""
     ordered = sorted(values)
     assert ordered, "nothing was measured"
     p50, p90, p99, most = (round(_rank(ordered, share), 1) for share in (0.5, 0.9, 0.99, 1.0))
-    return Summary(len(ordered), p50, p90, p99, most, late)
+    return Summary(len(ordered), p50, p90, p99, most, timed_out)
 
 
 def _rank(ordered: Sequence[float], share: float) -> float:

@@ -21,14 +21,14 @@ FAILOVER_MAX_US: Final[Micros] = 30 * SECOND
 STEPS_MAX: Final = 5_000_000
 
 
-def failover_us(loss: str, width_ms: tuple[int, int], seed: int, nodes: int) -> Micros:
+def failover_us(fault_type: str, timeout_range_ms: tuple[int, int], seed: int, nodes: int) -> Micros:
     """Return the time from the leader's failure to the next leader, at most `FAILOVER_MAX_US`.
 
-    `loss` is the kind of failure, "crash" or "pause". `width_ms` is the minimum and the maximum election timeout.
+    `fault_type` is "crash" or "pause". `timeout_range_ms` is the minimum and the maximum election timeout.
     """
-    least, most = (bound * MS for bound in width_ms)
+    least, most = (bound * MS for bound in timeout_range_ms)
     at_us = SETTLED_US + random.Random(seed).randrange(least)
-    schedule = (f"at {at_us / SECOND:.6f} {loss} leader for 60s",)
+    schedule = (f"at {at_us / SECOND:.6f} {fault_type} leader for 60s",)
     world = World(
         Setup(
             seed=seed,

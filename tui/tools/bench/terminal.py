@@ -22,7 +22,7 @@ from collections.abc import Callable, Mapping, Sequence
 from tui.tools.bench.screen import Screen
 
 _READ_BYTES = 65_536
-_END_WITHIN_S = 8.0
+_EXIT_TIMEOUT_S = 8.0
 
 ScreenCondition = Callable[[Screen], bool]
 
@@ -63,12 +63,12 @@ class Terminal:
         os.write(self._fd, keys.encode())
         return at_s
 
-    def until(self, condition: ScreenCondition, within_s: float) -> float | None:
-        """Wait until the screen meets the condition `condition`, and return the arrival time of the output that met it.
+    def until(self, condition: ScreenCondition, timeout_s: float) -> float | None:
+        """Wait until the screen meets `condition`, and return the arrival time of the output that met it.
 
         Return the current time if the condition is already met, and None on a timeout or if the program exits.
         """
-        deadline_s = time.monotonic() + within_s
+        deadline_s = time.monotonic() + timeout_s
         at_s = time.monotonic()
         while not condition(self.current_screen()):
             if not self._read(deadline_s):
@@ -105,7 +105,7 @@ class Terminal:
 
     def close(self) -> None:
         """Wait for the program to exit, kill it after a timeout, and close the terminal."""
-        deadline_s = time.monotonic() + _END_WITHIN_S
+        deadline_s = time.monotonic() + _EXIT_TIMEOUT_S
         while not self.has_exited and time.monotonic() < deadline_s:
             self.read_for(0.05)
         if not self.has_exited:

@@ -1,4 +1,7 @@
-"""Generates transaction histories for the checker benchmark, as EDN in the layout of Jepsen's `history.edn`."""
+"""Generates transaction histories for the checker benchmark, as EDN in the layout of Jepsen's `history.edn`.
+
+A transaction is a list of *steps* (Jepsen's micro-operations). Each reads, writes or appends to one key.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,11 @@ _STEPS_MAX = 4
 _INDEFINITE_RATIO = 0.01
 _STALE_TRANSACTIONS = 50
 
-Step = tuple[str, int, Any]
+Step = tuple[str, int, Any]  # function, key, value
 
 
-class Store(NamedTuple):
-    """A simulated database.
+class DatabaseSpec(NamedTuple):
+    """The behavior of a simulated database.
 
     Attributes:
         write: The write step, `append` or `w`.
@@ -33,7 +36,7 @@ class Store(NamedTuple):
 class _Simulation:
     """Clients that each invoke, commit and complete one transaction after another, interleaved at random."""
 
-    def __init__(self, store: Store, seed: int) -> None:
+    def __init__(self, store: DatabaseSpec, seed: int) -> None:
         self._store = store
         self._rng = Random(seed)
         self._keys = list(range(_ACTIVE_KEYS))
@@ -101,13 +104,13 @@ class _Simulation:
         return result
 
 
-def generate_transactions(store: Store, transactions: int, seed: int = 1) -> Iterator[str]:
+def generate_transactions(store: DatabaseSpec, transactions: int, seed: int = 1) -> Iterator[str]:
     """Yield the lines of a history of a simulated database."""
     for index, (kind, process, steps) in enumerate(_Simulation(store, seed).run(transactions)):
         yield _format_record(index, kind, process, steps)
 
 
-def generate_ring(transactions: int) -> Iterator[str]:
+def generate_single_cycle(transactions: int) -> Iterator[str]:
     """Yield the lines of a history whose only cycle includes every transaction: each misses the next one's append."""
     for number in range(transactions):
         steps: list[Step] = [("append", number, 1), ("r", (number + 1) % transactions, None)]

@@ -91,7 +91,7 @@ async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
         await until(lambda known: known.runs["broken"].outcome)
         assert app.store.get(IncidentView).runs["canonical"].phase == "waiting"
         await painted(pilot)
-        harm = next(sentence.text for sentence in card.demo.captions if sentence.on == "counter > 0")
+        harm = next(sentence.text for sentence in card.demo.captions if sentence.trigger == "counter > 0")
         assert harm.format(number=10) in " ".join(text_of(app, "narrator").split())
         await pilot.press("n", "n")
         await until(lambda known: known.differences)

@@ -20,11 +20,11 @@ from tui.tools.bench.histories import (
     generate_history,
 )
 from tui.tools.bench.suites import check
-from tui.tools.bench.transactions import generate_ring
+from tui.tools.bench.transactions import generate_single_cycle
 
 SMALL = (
-    HistorySpec("small register", 200, 4, 5, REGISTER_OPERATIONS, unknown=0.05),
-    HistorySpec("small growing", 200, 4, 2, APPEND_OPERATIONS, unknown=0.05),
+    HistorySpec("small register", 200, 4, 5, REGISTER_OPERATIONS, unknown_probability=0.05),
+    HistorySpec("small growing", 200, 4, 2, APPEND_OPERATIONS, unknown_probability=0.05),
 )
 
 
@@ -42,8 +42,8 @@ def test_concurrent_history_operations_all_overlap() -> None:
 
 
 def test_report_has_original_and_corrupted_verdicts(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(check, "LOADS", SMALL)
-    monkeypatch.setattr(check, "AT_ONCE", 20)
+    monkeypatch.setattr(check, "HISTORY_SPECS", SMALL)
+    monkeypatch.setattr(check, "OVERLAPPING_OPERATIONS", 20)
     report = check.measure(lambda line: None, rounds=2)
     assert json.loads(json.dumps(report.document)) == report.document
     assert len(report.document["histories"]) == 3
@@ -52,26 +52,26 @@ def test_report_has_original_and_corrupted_verdicts(monkeypatch: pytest.MonkeyPa
 
 
 def test_long_history_is_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(check, "LOADS", SMALL[:1])
-    monkeypatch.setattr(check, "AT_ONCE", 20)
+    monkeypatch.setattr(check, "HISTORY_SPECS", SMALL[:1])
+    monkeypatch.setattr(check, "OVERLAPPING_OPERATIONS", 20)
     report = check.measure(lambda line: None, rounds=1, long=500)
     assert [one["verdict"] for one in report.document["long"]] == ["linearizable", "not-linearizable"]
     assert all(0 < one["verdict_s"] <= one["whole_s"] and one["memory_mb"] > 10 for one in report.document["long"])
 
 
-@pytest.mark.parametrize("what", check.TRANSACTION_LOADS)
-def test_transaction_history_has_the_intended_verdict(what: str) -> None:
-    generate, model = check.TRANSACTION_LOADS[what]
+@pytest.mark.parametrize("label", check.TRANSACTION_LOADS)
+def test_transaction_history_has_the_intended_verdict(label: str) -> None:
+    generate, model = check.TRANSACTION_LOADS[label]
     operations = load_operations(read("".join(generate(500))), SkipReasons())
     result = check_workload(detect_workload(operations), operations, [model])
-    is_faulty = what in ("list-append, stale reads", "list-append, one cycle", "rw-register, stale reads")
+    is_faulty = label in ("list-append, stale reads", "list-append, one cycle", "rw-register, stale reads")
     assert (len(operations), result.verdict) == (500, Verdict.INVALID if is_faulty else Verdict.VALID)
 
 
 def test_transactions_are_checked_through_the_cli(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(check, "LOADS", ())
-    monkeypatch.setattr(check, "AT_ONCE", 20)
-    monkeypatch.setattr(check, "TRANSACTION_LOADS", {"ring": (generate_ring, "serializable")})
+    monkeypatch.setattr(check, "HISTORY_SPECS", ())
+    monkeypatch.setattr(check, "OVERLAPPING_OPERATIONS", 20)
+    monkeypatch.setattr(check, "TRANSACTION_LOADS", {"ring": (generate_single_cycle, "serializable")})
     monkeypatch.setattr(check, "TARGET_TRANSACTIONS", 100)
     report = check.measure(lambda line: None, rounds=1, transactions=100)
     measured = [(one["transactions"], one["verdict"]) for one in report.document["transactions"]["ring"]]

@@ -46,7 +46,7 @@ def test_requests_are_reproducible() -> None:
 
 def test_ratios_use_best_setting_of_each_round() -> None:
     figures: raft.Results = {
-        (raft.OURS, 64): [loaded(300, 0.3), loaded(1_000, 0.5)],
+        (raft.FAULTLINE, 64): [loaded(300, 0.3), loaded(1_000, 0.5)],
         ("pysyncobj", 64): [loaded(100, 0.2), loaded(100, 0.2)],
         ("pysyncobj-fast", 64): [loaded(150, 0.3), loaded(50, 0.1)],
     }

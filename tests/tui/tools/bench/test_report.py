@@ -13,8 +13,8 @@ def test_quantiles_are_measured_values() -> None:
 
 
 def test_single_sample_is_every_quantile() -> None:
-    found = summarise([7.0], late=1)
-    assert (found.p50, found.p99, found.max, found.late) == (7.0, 7.0, 7.0, 1)
+    found = summarise([7.0], timed_out=1)
+    assert (found.p50, found.p99, found.max, found.timed_out) == (7.0, 7.0, 7.0, 1)
 
 
 @given(st.lists(st.integers(0, 10_000), min_size=1))

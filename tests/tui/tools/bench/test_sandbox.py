@@ -68,6 +68,6 @@ def test_server_inherits_import_path(tmp_path: Path, monkeypatch: pytest.MonkeyP
     (tmp_path / "random.py").write_text("raise ValueError")
     monkeypatch.setattr("sys.path", [*sys.path, str(tmp_path)])
     servers = ServerProcesses("one", 1)
-    server = servers.spawn("s", [sys.executable, "-P", "-c", "import random, only_there"], talks=True)
+    server = servers.spawn("s", [sys.executable, "-P", "-c", "import random, only_there"], use_pipes=True)
     assert server.communicate(timeout=20)[0] == "found\n", servers.last_error_line("s")
     servers.close()

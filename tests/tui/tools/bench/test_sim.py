@@ -12,7 +12,7 @@ from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tui.tools.bench.suites import sim
 
-SMALL = {what: msgspec.structs.replace(setup, steps=2_000) for what, setup in sim.LOADS.items()}
+SMALL = {label: msgspec.structs.replace(setup, steps=2_000) for label, setup in sim.LOADS.items()}
 
 
 def test_report_has_every_workload_and_target(monkeypatch: pytest.MonkeyPatch) -> None:

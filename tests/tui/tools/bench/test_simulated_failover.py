@@ -8,13 +8,13 @@ from cluster.core.types import MS
 from tui.tools.bench import simulated_failover as sf
 
 
-@pytest.mark.parametrize("loss", ["crash", "pause"])
-def test_failover_takes_about_one_election_timeout(loss: str) -> None:
-    took = [sf.failover_us(loss, (150, 300), seed, 5) for seed in range(8)]
+@pytest.mark.parametrize("fault_type", ["crash", "pause"])
+def test_failover_takes_about_one_election_timeout(fault_type: str) -> None:
+    took = [sf.failover_us(fault_type, (150, 300), seed, 5) for seed in range(8)]
     assert all(90 * MS < each < 1_000 * MS for each in took), (
         "the lower bound is the election timeout minus a heartbeat interval"
     )
-    assert took == [sf.failover_us(loss, (150, 300), seed, 5) for seed in range(8)], "not deterministic"
+    assert took == [sf.failover_us(fault_type, (150, 300), seed, 5) for seed in range(8)], "not deterministic"
 
 
 def test_randomized_timeout_fails_over_faster_than_fixed_timeout() -> None:

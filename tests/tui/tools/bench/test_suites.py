@@ -61,7 +61,7 @@ def test_timed_out_key_is_recorded_as_its_timeout() -> None:
 
 
 def test_report_marks_missed_targets() -> None:
-    met = {target.what: target.met for target in report().targets}
+    met = {target.label: target.met for target in report().targets}
     assert met["dashboard CPU usage on screen 1 live"] is False
     assert met["median time until all nodes and a leader are shown"] is True
     assert met["p99 input latency, all screen keys"] is False
@@ -73,7 +73,7 @@ def test_held_key_has_higher_cpu_target_than_idle_screen() -> None:
     found = dashboard._report(
         5, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, {"time: row": [10.0, 200.0]}
     )
-    met = {target.what: target.met for target in found.targets}
+    met = {target.label: target.met for target in found.targets}
     assert met["dashboard CPU usage on screen 4 time"] is False
     assert met[f"dashboard CPU usage on screen {KEY_HELD}"] is True
     assert met["p99 input latency, all time keys"] is False

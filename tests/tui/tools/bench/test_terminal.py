@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from tui.tools.bench.process_tree import DashboardProcesses, percent
+from tui.tools.bench.process_tree import DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.terminal import Terminal
 
 pytestmark = pytest.mark.terminal
@@ -41,7 +41,7 @@ def test_program_receives_terminal_size_and_keys() -> None:
 
 
 def test_until_times_out_and_close_kills_program(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tui.tools.bench.terminal._END_WITHIN_S", 0.1)
+    monkeypatch.setattr("tui.tools.bench.terminal._EXIT_TIMEOUT_S", 0.1)
     terminal = echo()
     try:
         assert terminal.until(lambda screen: "never" in screen.row(0), 0.2) is None
@@ -83,7 +83,7 @@ def test_cpu_use_is_reported_by_role() -> None:
         spent_until_s = time.process_time() + 0.05
         while time.process_time() < spent_until_s:
             pass
-        found = percent(before, processes.usage())
+        found = cpu_percent_by_role(before, processes.usage())
     finally:
         terminal.type("q")
         terminal.close()

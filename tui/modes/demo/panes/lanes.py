@@ -79,7 +79,7 @@ def _label(text: str, style: str) -> list[Span]:
 
 def _fault_lane(label: str, group: Sequence[ObservedFault], axis: TimeAxis) -> list[Span]:
     """Render faults with the same label on one line, followed by the longest duration if it fits."""
-    kind = group[0].do
+    kind = group[0].fault_type
     spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(kind), "warn")
     cells = [" "] * axis.cells
     for fault in group:

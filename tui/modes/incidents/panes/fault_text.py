@@ -3,7 +3,7 @@
 The incident panes use them for labels and narration. Similar faults are described once, with all their targets.
 
 Terms:
-- `fault.do` is the kind of a fault, such as "pause" or "cut" (a partition).
+- The fault type "cut" is a partition.
 - A link fault affects the network between processes rather than a process.
 - The window is the interval in which a fault triggers the incident's bug.
 """
@@ -83,7 +83,9 @@ def describe_faults(run: RunView, *, with_position: bool = True, with_duration: 
             continue
         placement = window_position(run, fault)
         inside = placement is not None and placement.relation == "inside"
-        groups.setdefault((fault.do, inside, f"{fault.ms / 1_000:g} s" if fault.ms else ""), []).append(fault)
+        groups.setdefault(
+            (fault.fault_type, inside, f"{fault.duration_ms / 1_000:g} s" if fault.duration_ms else ""), []
+        ).append(fault)
     texts = []
     for (kind, inside, duration), faults in groups.items():
         when = f", {describe_window_position(run, faults[0])}" if inside and with_position else ""
@@ -107,14 +109,14 @@ def _in_injection_order(faults: Sequence[ObservedFault]) -> list[ObservedFault]:
 
 def _is_within(fault: ObservedFault, other: ObservedFault) -> bool:
     """Return whether a link fault lies within a longer fault of the same kind on the same target."""
-    same = (fault.do, fault.target) == (other.do, other.target) and fault.do in LINK_FAULTS
+    same = (fault.fault_type, fault.target) == (other.fault_type, other.target) and fault.fault_type in LINK_FAULTS
     return same and other.started_ns <= fault.started_ns and 0 < fault.ended_ns < other.ended_ns
 
 
 def describe_active_fault(run: RunView, fault: ObservedFault) -> str:
     """Describe an active fault: "w1 is paused", "all links have added latency"."""
     target = target_of(run, fault)
-    singular, plural = PRESENT_TENSE.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
+    singular, plural = PRESENT_TENSE.get(fault.fault_type, (f"has {fault.fault_type}", f"have {fault.fault_type}"))
     if target.kind == "isolated":
         return f"{join_names(target.names, NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
     return f"{describe_target(run, fault)} {plural if target.kind in ('all_links', 'between') else singular}"
@@ -131,7 +133,7 @@ def fault_as_command(run: RunView, fault: ObservedFault, *, compact: bool = Fals
         affected = describe_target(run, fault)
     else:
         affected = effective_target(run, fault).replace(" > ", ">")
-    return f"{short_fault_name(fault.do)} {affected}"
+    return f"{short_fault_name(fault.fault_type)} {affected}"
 
 
 def short_fault_name(kind: str) -> str:
@@ -158,17 +160,17 @@ def target_of(run: RunView, fault: ObservedFault) -> Target:
     """Classify the target of a fault. Of a partition into two sides, the smaller side counts as isolated."""
     target = effective_target(run, fault)
     sides = [side.split() for side in target.split(" | ")]
-    if len(sides) == 2 and fault.do == "cut":
+    if len(sides) == 2 and fault.fault_type == "cut":
         smaller = min(sides, key=len)
         return Target("isolated", tuple(smaller))
     if len(sides) > 2:
         return Target("all_links")
     caller, _, callee = target.partition(" > ")
-    if fault.do in RESPONSE_FAULTS:
+    if fault.fault_type in RESPONSE_FAULTS:
         return Target("responses", (caller, callee))
     if len(sides) > 1:
         return Target("between", tuple(map(_abbreviate_side, sides)))
-    if fault.do in LINK_FAULTS and callee:
+    if fault.fault_type in LINK_FAULTS and callee:
         return Target("one_way", (caller, callee))
     return Target("process", (target,))
 

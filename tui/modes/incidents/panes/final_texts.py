@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from scenarios.watch.differences import Texts
+from scenarios.watch.differences import FinalTexts
 from tui.modes.incidents.panes.texts import common_affix_lengths, differing_characters, spans_with_differences
 from tui.state import Span
 from tui.widgets.drawing.spans import ELLIPSIS, join_names
@@ -19,7 +19,7 @@ WORD_MAX = 12  # an excerpt may end inside a longer word
 CONTEXT_DIVISOR = 4  # about a quarter of a line shows the text before the divergence
 
 
-def render_rows(final_texts: Texts, width: int, label_cells: int) -> list[list[Span]]:
+def render_rows(final_texts: FinalTexts, width: int, label_cells: int) -> list[list[Span]]:
     """Render what was typed, then the broken run's texts, then the fixed run's."""
     broken = _names_by_text(final_texts.broken)
     fixed = _names_by_text(final_texts.fixed)

@@ -51,14 +51,14 @@ FAULTS_WITH_SHORTCUTS = ("pause", "kill", "term")  # for these offers, the promp
 def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     """Render the question and the keys that answer it. `run` must have at least one pending fault."""
     first = run.pending_faults[0]
-    on_links = first.do in LINK_FAULTS
+    on_links = first.fault_type in LINK_FAULTS
     subject = "the network" if on_links else describe_role(first.target)
     question = "Inject a network fault?" if on_links else f"Inject a fault into {subject}?"
     window = _window_description(view, run, first.target)
     where = window or f"The original fault targets {subject} here"
-    why = first.why.removesuffix(".")
+    full_reason = first.reason.removesuffix(".")
     # The reason follows a colon, so it must not contain one.
-    reasons = [phrase for phrase in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if phrase]
+    reasons = [phrase for phrase in (full_reason.replace(": ", "; "), re.split("[:;.] ", full_reason)[0]) if phrase]
     about_injection_point = (f"{where}. The run and its clocks are frozen. {question}", f"{where}. {question}")
     about_fault = tuple(f"Original fault: {phrase}. Inject it?" for phrase in reasons)
     if not window:
@@ -75,7 +75,7 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {question}")
     first_offer = _first_offered_fault(run)
     all_offers = _all_offered_faults(run)
-    short_keys = " · g: pause 1–9 s · x: kill" if first.do in FAULTS_WITH_SHORTCUTS else ""
+    short_keys = " · g: pause 1–9 s · x: kill" if first.fault_type in FAULTS_WITH_SHORTCUTS else ""
     long_keys = ", g to pause 1–9 s, x to kill" if short_keys else ""
     answers = (
         f"Press enter to {all_offers} (original fault){long_keys}, : for a command, or space to skip.",
@@ -102,12 +102,14 @@ def _all_offered_faults(run: RunView) -> str:
 
 def _describe_offer(run: RunView, offer: PendingFault) -> str:
     duration = (
-        f"{', restart after' if offer.do in TERMINATING_FAULTS else ' for'} {offer.ms / 1_000:g} s" if offer.ms else ""
+        f"{', restart after' if offer.fault_type in TERMINATING_FAULTS else ' for'} {offer.duration_ms / 1_000:g} s"
+        if offer.duration_ms
+        else ""
     )
-    if offer.do in LINK_FAULT_WORDS:
-        target = describe_target(run, ObservedFault(0, offer.do, offer.target, "", offer.ms, 0))
-        return f"{LINK_FAULT_WORDS[offer.do]} {target}{duration}"
-    return f"{PROCESS_FAULT_WORDS[offer.do]} {describe_role(offer.target)}{duration}"
+    if offer.fault_type in LINK_FAULT_WORDS:
+        target = describe_target(run, ObservedFault(0, offer.fault_type, offer.target, "", offer.duration_ms, 0))
+        return f"{LINK_FAULT_WORDS[offer.fault_type]} {target}{duration}"
+    return f"{PROCESS_FAULT_WORDS[offer.fault_type]} {describe_role(offer.target)}{duration}"
 
 
 def summarize_manual_faults(run: RunView) -> str:
@@ -115,8 +117,8 @@ def summarize_manual_faults(run: RunView) -> str:
 
     Return "" if the run never prompted, had no faults, or had actions other than faults and setting changes.
     """
-    faults = tuple(fault for fault in run.faults if fault.do != "set")
-    if not (run.answers and faults) or any(fault.do not in PAST_TENSE for fault in faults):
+    faults = tuple(fault for fault in run.faults if fault.fault_type != "set")
+    if not (run.answers and faults) or any(fault.fault_type not in PAST_TENSE for fault in faults):
         return ""
     descriptions = describe_faults(replace(run, faults=faults))
     more = (

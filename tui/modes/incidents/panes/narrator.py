@@ -116,8 +116,8 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     if not selected.implemented:
         return f"{selected.title}: not implemented yet; only its original report is available.", "dim"
     if selected.errors:
-        side, why = next(iter(selected.errors.items()))
-        return f"{selected.title}: the latest {variant_name(side)} run ended without a verdict. {why}", "warn"
+        side, explanation = next(iter(selected.errors.items()))
+        return f"{selected.title}: the latest {variant_name(side)} run ended without a verdict. {explanation}", "warn"
     if selected.last_verdicts.get("broken") == "FAIL" and selected.last_verdicts.get("canonical") == "PASS":
         return f"{selected.title}: the latest broken run failed and the latest fixed run passed.", "good"
     return f"{selected.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
@@ -130,7 +130,9 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
         return f"The {name} run is {PHASES.get(run.phase, 'in progress')}.", "dim"
     if run.phase == "ending":
         return "The workload has finished. After the processes exit, the oracle checks the records.", "dim"
-    active = [fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.ms or 0) < NARRATED_FAULT_MIN_MS]
+    active = [
+        fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.duration_ms or 0) < NARRATED_FAULT_MIN_MS
+    ]
     if active:
         return _describe_fault(side, run, _main_fault(active), at_onset=at_onset)
     if is_window_open(run) and view.incident is not None:
@@ -139,7 +141,7 @@ def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: 
         fault = run.faults[-1]
         position = describe_window_position(run, fault)
         return (
-            f"Your last command in the {name} run: {fault_name(fault.do)} {fault.target}"
+            f"Your last command in the {name} run: {fault_name(fault.fault_type)} {fault.target}"
             f"{f', {position}' if position else ''}. "
             "The run is marked as modified.",
             "warn",
@@ -174,7 +176,7 @@ def _what_to_watch(view: IncidentView, side: str) -> str:
 def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: bool) -> Sentence:
     """Describe an active fault: its target, its duration so far, and its purpose in the spec."""
     elapsed_us = (run.now_ns - fault.started_ns) // 1_000
-    planned_us = round((fault.ms or 0) * 1_000)
+    planned_us = round((fault.duration_ms or 0) * 1_000)
     length = duration(elapsed_us)
     if planned_us > elapsed_us:
         total = duration(planned_us).replace(".0 s", " s")
@@ -186,19 +188,23 @@ def _describe_fault(side: str, run: RunView, fault: ObservedFault, *, at_onset: 
     )
     position = describe_window_position(run, fault)
     # The reason follows a colon. Semicolons also let whole clauses be dropped when space is short.
-    reason = planned.why.replace(": ", "; ").removesuffix(".") if planned is not None else ""
-    why = f": {reason}" if reason else f", {position}" if position else ""
+    reason = planned.reason.replace(": ", "; ").removesuffix(".") if planned is not None else ""
+    explanation = f": {reason}" if reason else f", {position}" if position else ""
     manual_note = " (manual)" if fault.step < 0 else ""
-    if fault.do in RESPONSE_FAULTS:
+    if fault.fault_type in RESPONSE_FAULTS:
         return (
             f"{variant_name(side).capitalize()} run: "
-            f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} affected so far{why}.",
+            f"{_describe_response_fault(fault)}{manual_note}, {fault.hits} affected so far{explanation}.",
             "warn",
         )
-    restart_hint = " Press r to restart it." if manual_note and fault.do in TERMINATING_FAULTS and not fault.ms else ""
+    restart_hint = (
+        " Press r to restart it."
+        if manual_note and fault.fault_type in TERMINATING_FAULTS and not fault.duration_ms
+        else ""
+    )
     return (
         f"{variant_name(side).capitalize()} run: "
-        f"{describe_active_fault(run, fault)}{manual_note} for {length}{why}.{restart_hint}",
+        f"{describe_active_fault(run, fault)}{manual_note} for {length}{explanation}.{restart_hint}",
         "warn",
     )
 
@@ -207,8 +213,8 @@ def _describe_response_fault(fault: ObservedFault) -> str:
     """Describe a response fault: "responses from payd to checkout are delayed by 1.5 s each"."""
     caller, _, callee = fault.target.partition(" > ")
     effect = (
-        f"delayed by {fault.ms / 1_000:g} s each"
-        if fault.do == "hold_response" and fault.ms
+        f"delayed by {fault.duration_ms / 1_000:g} s each"
+        if fault.fault_type == "hold_response" and fault.duration_ms
         else "dropped after the requests are processed"
     )
     return f"responses from {callee} to {caller} are {effect}"
@@ -358,8 +364,8 @@ def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
         impact = (
             f"the run still had {_violations(outcome.violations.count)}: {join_names(_violated_rules(run, outcome), 3)}"
         )
-        why = "For a verdict, press v to run both variants with the fault."
-        return f"You skipped the fault, and {impact}. {why}", "warn"
+        explanation = "For a verdict, press v to run both variants with the fault."
+        return f"You skipped the fault, and {impact}. {explanation}", "warn"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return (
             "You skipped the fault, and the run had no violations. Press v to run both variants with the fault.",

@@ -244,10 +244,10 @@ def _heading(run: RunView, offsets: dict[int, int]) -> list[Span]:
     return [*spans, (f"  +{missing}", "dim")] if missing else spans
 
 
-def _cell_text(run: RunView, name: str, i: int, now_ns: int) -> Span:
-    """Render the value in row `name` and column `i`."""
-    cell = run.rows.get(name, {}).get(i)
-    column = run.view.column[i]
+def _cell_text(run: RunView, name: str, column_index: int, now_ns: int) -> Span:
+    """Render the value in row `name` and column `column_index`."""
+    cell = run.rows.get(name, {}).get(column_index)
+    column = run.view.column[column_index]
     if cell is None:
         return "·", "faint"
     if column.until:  # such a value is pending until a later record clears it, so show its age
@@ -256,8 +256,8 @@ def _cell_text(run: RunView, name: str, i: int, now_ns: int) -> Span:
             if cell.value is None
             else (f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
         )
-    glyph, style = glyph_and_style(run, name, i)
-    glyph += " handled" if is_fault_handled(run, name, i) else ""
+    glyph, style = glyph_and_style(run, name, column_index)
+    glyph += " handled" if is_fault_handled(run, name, column_index) else ""
     return f"{value_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style
 
 

@@ -74,9 +74,9 @@ def rows(run: RunView, width: int, height: int, ui: UiState = UNZOOMED) -> list[
     return [*lines, [(f" {scrolling.describe_hidden_rows(ui, hidden)}", "dim")]] if hidden else lines
 
 
-def _decode_strip(run: RunView, name: str, i: int) -> Strip:
+def _decode_strip(run: RunView, name: str, column_index: int) -> Strip:
     """Decode a row's strip. Return an empty strip if the value is missing or invalid."""
-    cell = run.rows.get(name, {}).get(i)
+    cell = run.rows.get(name, {}).get(column_index)
     try:
         return msgspec.convert(cell.value if cell is not None else {"levels": ""}, Strip)
     except msgspec.ValidationError:

@@ -9,7 +9,7 @@ in every tile, and in both the broken and the fixed run. The glyphs are:
 If the grid is too small, each glyph shows the worst of several keys, and the title gives the ratio (`1:4`). If a column
 is named after a server, its tile also shows the state of that process.
 
-Below, "row" means a table row (a key), and "line" means a line on the screen. `i` is the index of a table column.
+Below, "row" means a table row (a key), and "line" means a line on the screen.
 """
 
 from __future__ import annotations
@@ -43,17 +43,17 @@ def rows(run: RunView, all_runs: Sequence[RunView], ui: UiState, width: int, hei
     )  # space the glyphs out if there is room
     glyphs_per_line = tile_width // glyph_width
     rows_per_glyph = -(-len(row_names) // (glyphs_per_line * grid_height)) or 1
-    row_groups = [row_names[i : i + rows_per_glyph] for i in range(0, len(row_names), rows_per_glyph)]
+    row_groups = [row_names[start : start + rows_per_glyph] for start in range(0, len(row_names), rows_per_glyph)]
     titles = _titles(run, row_names, ui, rows_per_glyph, tile_width)
     lines: list[list[Span]] = [[] for _ in range(1 + -(-len(row_groups) // glyphs_per_line))]
-    for i in range(count):
-        tile = [titles[i]]
+    for column_index in range(count):
+        tile = [titles[column_index]]
         tile += [
-            [_glyph(run, names, i, glyph_width) for names in row_groups[start : start + glyphs_per_line]]
+            [_glyph(run, names, column_index, glyph_width) for names in row_groups[start : start + glyphs_per_line]]
             for start in range(0, len(row_groups), glyphs_per_line)
         ]
         for line, spans in zip(lines, tile, strict=True):
-            pad(line, 1 + i * (tile_width + gap))
+            pad(line, 1 + column_index * (tile_width + gap))
             line += clip(spans, tile_width)
     return lines
 
@@ -67,7 +67,7 @@ def _titles(
     run: RunView, row_names: Sequence[str], ui: UiState, rows_per_glyph: int, tile_width: int
 ) -> list[list[Span]]:
     """Render the tile titles. If a glyph covers several rows, add "worst of 4", or "1:4" if that does not fit."""
-    titles = [_title(run, row_names, i, ui) for i in range(len(run.view.column))]
+    titles = [_title(run, row_names, column_index, ui) for column_index in range(len(run.view.column))]
     # Omit a count that would be truncated.
     titles = [title if width_of(title) <= tile_width else title[:-1] for title in titles]
     if rows_per_glyph == 1:
@@ -78,24 +78,26 @@ def _titles(
     return [[*title, (note, "dim")] if width_of(title) + len(note) <= tile_width else title for title in titles]
 
 
-def _title(run: RunView, row_names: Sequence[str], i: int, ui: UiState) -> list[Span]:
+def _title(run: RunView, row_names: Sequence[str], column_index: int, ui: UiState) -> list[Span]:
     """Render a tile's title with the number of bad rows, or else of good rows, or else of rows with a value."""
-    column = run.view.column[i]
+    column = run.view.column[column_index]
     process = run.processes.get(column.title)
-    glyphs = [glyph_and_style(run, name, i) for name in row_names if _value(run, name, i) is not None]
+    glyphs = [
+        glyph_and_style(run, name, column_index) for name in row_names if _value(run, name, column_index) is not None
+    ]
     worst = min(glyphs, key=lambda glyph: STYLE_PRIORITY.index(glyph[1]), default=("", ""))
     spans = [process_glyph(process, run, ascii=ui.ascii)] if process is not None else []
     return [*spans, (column.title, "axis"), (f" {glyphs.count(worst)} {worst[0]}".rstrip(), worst[1] or "title")]
 
 
-def _value(run: RunView, name: str, i: int) -> object:
-    cell = run.rows.get(name, {}).get(i)
+def _value(run: RunView, name: str, column_index: int) -> object:
+    cell = run.rows.get(name, {}).get(column_index)
     return cell.value if cell is not None and cell.value != "" else None
 
 
-def _glyph(run: RunView, names: Sequence[str], i: int, glyph_width: int) -> Span:
+def _glyph(run: RunView, names: Sequence[str], column_index: int, glyph_width: int) -> Span:
     """Return the glyph for a group of rows. A bad value takes priority, then a missing one."""
-    candidates = [(*glyph_and_style(run, name, i), _value(run, name, i)) for name in names]
+    candidates = [(*glyph_and_style(run, name, column_index), _value(run, name, column_index)) for name in names]
     glyph, style, value = next((candidate for candidate in candidates if candidate[1] == "bad"), None) or min(
         candidates, key=lambda candidate: candidate[2] is not None
     )

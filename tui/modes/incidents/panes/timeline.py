@@ -242,7 +242,11 @@ def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
     """Merge consecutive `type` actions on one editor, which would otherwise crowd out the faults."""
     merged: list[ObservedFault] = []
     for fault in faults:
-        if fault.do == "type" and merged and (merged[-1].do, merged[-1].target) == (fault.do, fault.target):
+        if (
+            fault.fault_type == "type"
+            and merged
+            and (merged[-1].fault_type, merged[-1].target) == (fault.fault_type, fault.target)
+        ):
             merged[-1] = replace(fault, started_ns=merged[-1].started_ns)
         else:
             merged.append(fault)

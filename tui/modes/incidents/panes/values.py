@@ -8,7 +8,7 @@ The incident spec rates values with conditions such as `bad = "> 1"` (see `scena
 - Plain text otherwise.
 
 The module also marks counters, which are single values for the whole run, and draws gauges (bars beside numbers).
-In every function, `name` is the name of a table row, and `i` is the index of a column or counter.
+For a counter, `column_index` is its index among the counters.
 """
 
 from __future__ import annotations
@@ -23,19 +23,19 @@ CAUSED_BY_FAULT = ("▒", "warn")
 _STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad, neutral, good
 
 
-def style_of(run: RunView, name: str, i: int) -> tuple[str, str]:
+def style_of(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
     """Return the glyph and style of one table value. Unlike `glyph_and_style`, never show a bad value as good."""
-    rank = rank_of_cell(run, name, i)
-    return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, name, i) else _STYLES[rank]
+    rank = rank_of_cell(run, row_name, column_index)
+    return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _STYLES[rank]
 
 
-def counter_glyph_and_style(run: RunView, i: int) -> tuple[str, str]:
+def counter_glyph_and_style(run: RunView, column_index: int) -> tuple[str, str]:
     """Return the glyph and style of a counter. A total that is still too low stays neutral until the run is over."""
-    counter = run.view.counter[i]
-    rank = rank_of(counter, run.counters[i].compared)
+    counter = run.view.counter[column_index]
+    rank = rank_of(counter, run.counters[column_index].compared)
     if rank < 0 and not run.is_over and _may_still_reach_minimum(counter):
         return _STYLES[0]
-    return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, "", i) else _STYLES[rank]
+    return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, "", column_index) else _STYLES[rank]
 
 
 def _may_still_reach_minimum(counter: Column) -> bool:
@@ -43,26 +43,26 @@ def _may_still_reach_minimum(counter: Column) -> bool:
     return parse_show(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
-def glyph_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
+def glyph_and_style(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
     """Return the glyph and style of one table value. A bad value is shown as good if the fault was handled.
 
     See `is_fault_handled` for that condition.
     """
-    rank = rank_of_cell(run, name, i)
-    if rank < 0 and _is_caused_by_fault(run, name, i):
-        return ("✓", "good") if is_fault_handled(run, name, i) else CAUSED_BY_FAULT
+    rank = rank_of_cell(run, row_name, column_index)
+    if rank < 0 and _is_caused_by_fault(run, row_name, column_index):
+        return ("✓", "good") if is_fault_handled(run, row_name, column_index) else CAUSED_BY_FAULT
     return _STYLES[rank]
 
 
-def is_fault_handled(run: RunView, name: str, i: int) -> bool:
+def is_fault_handled(run: RunView, row_name: str, column_index: int) -> bool:
     """Return whether a bad value is an effect of the fault and a good value in its row shows that it was handled."""
-    bad = rank_of_cell(run, name, i) < 0 and _is_caused_by_fault(run, name, i)
-    return bad and any(rank_of_cell(run, name, other) > 0 for other in run.rows[name])
+    bad = rank_of_cell(run, row_name, column_index) < 0 and _is_caused_by_fault(run, row_name, column_index)
+    return bad and any(rank_of_cell(run, row_name, other) > 0 for other in run.rows[row_name])
 
 
-def _is_caused_by_fault(run: RunView, name: str, i: int) -> bool:
+def _is_caused_by_fault(run: RunView, row_name: str, column_index: int) -> bool:
     """Return whether a bad value occurs in both runs, or in a run that passed. A counter has the name ""."""
-    return (name, i) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
+    return (row_name, column_index) in run.bad_in_both or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 
 def value_with_gauge(column: Column, value: object) -> str:

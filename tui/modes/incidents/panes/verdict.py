@@ -29,13 +29,13 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     head: list[Span] = [(f" {NAMES[state.side].lower()} ", "dim"), (summary, style)]
     run = view.runs.get(state.side)
     if run is None or run.outcome is None:
-        why = (
+        explanation = (
             run.lost_reason
             if run is not None and run.lost_reason
             else "the verdict is computed from the records after the run"
         )
         return fit(
-            [head, *wrap_to_rows(why, width - 1, "bad" if run is not None and run.lost_reason else "dim", " ")],
+            [head, *wrap_to_rows(explanation, width - 1, "bad" if run is not None and run.lost_reason else "dim", " ")],
             width,
             height,
             ascii=ui.ascii,

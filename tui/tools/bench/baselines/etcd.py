@@ -13,7 +13,7 @@ from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, slots_p
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
 
-LEADER_WITHIN_S: Final = 20.0
+LEADER_TIMEOUT_S: Final = 20.0
 POLL_INTERVAL_S: Final = 0.1
 PUT: Final = b"/etcdserverpb.KV/Put"
 
@@ -66,7 +66,7 @@ class Etcd:
 
     async def _wait_for_leader(self, ports: tuple[int, ...]) -> int:
         try:
-            async with asyncio.timeout(LEADER_WITHIN_S):
+            async with asyncio.timeout(LEADER_TIMEOUT_S):
                 while True:
                     for port in ports:
                         if await asyncio.to_thread(_is_leader, port):
@@ -75,21 +75,21 @@ class Etcd:
         except TimeoutError:
             assert self._servers is not None, "start() must be called first"
             raise EnvironmentFailed(
-                f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_error_line('n1')}"
+                f"etcd elected no leader within {LEADER_TIMEOUT_S:g} s: {self._servers.last_error_line('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
-        slots = LoadCounter()
+        counter = LoadCounter()
         loop = asyncio.get_running_loop()
-        loads = [GrpcLoad(PUT, share, slots) for share in slots_per_connection(inflight)]
+        loads = [GrpcLoad(PUT, share, counter) for share in slots_per_connection(inflight)]
         for load in loads:
             await loop.create_connection(lambda load=load: load, "127.0.0.1", self._leader_port)  # type: ignore[misc]
             load.begin()
-        found = await measure_load(slots, self._servers.pids, for_s)
+        result = await measure_load(counter, self._servers.pids, for_s)
         for load in loads:
             load.close()
-        return found
+        return result
 
     async def stop(self) -> None:
         if self._servers is not None:

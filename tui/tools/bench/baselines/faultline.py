@@ -23,7 +23,7 @@ from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, encode_
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
 
-LEADER_WITHIN_S: Final = 15.0
+LEADER_TIMEOUT_S: Final = 15.0
 # The same timing as etcd: a 100 ms heartbeat and a one-second election timeout.
 PROFILE: Final = "lan"
 STATE_INTERVAL_US: Final = 100 * MS
@@ -66,28 +66,28 @@ class Faultline:
             path.write_bytes(msgspec.msgpack.encode(spec))
             servers.spawn(node, [sys.executable, "-P", "-m", "cluster.node", str(path)])
         try:
-            await asyncio.wait_for(asyncio.shield(leader_found), LEADER_WITHIN_S)
+            await asyncio.wait_for(asyncio.shield(leader_found), LEADER_TIMEOUT_S)
         except TimeoutError:
             raise EnvironmentFailed(
-                f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_error_line('n1')}"
+                f"faultline elected no leader within {LEADER_TIMEOUT_S:g} s: {servers.last_error_line('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
         assert self._leader_found is not None, "start() must be called first"
         port = self._members[self._leader_found.result()]
-        slots = LoadCounter()
-        loads = [_Load(self._secret, share, slots) for share in slots_per_connection(inflight)]
+        counter = LoadCounter()
+        loads = [_Load(self._secret, share, counter) for share in slots_per_connection(inflight)]
         loop = asyncio.get_running_loop()
         for load in loads:
             await loop.create_connection(lambda load=load: load, "127.0.0.1", port)  # type: ignore[misc]
             await load.accepted
         for load in loads:
             load.begin()
-        found = await measure_load(slots, self._servers.pids, for_s)
+        result = await measure_load(counter, self._servers.pids, for_s)
         for load in loads:
             load.close()
-        return found
+        return result
 
     async def stop(self) -> None:
         if self._server is not None:
@@ -117,13 +117,13 @@ class _Listener(asyncio.Protocol):
 class _Load(asyncio.Protocol):
     """One connection with `slots` puts in flight. A request's ID is its slot, so frames can be encoded in advance."""
 
-    def __init__(self, secret: bytes, slots: int, count: LoadCounter) -> None:
+    def __init__(self, secret: bytes, slots: int, counter: LoadCounter) -> None:
         self._secret = secret
-        self._count = count
+        self._counter = counter
         self._frames = encode_requests(
             slots, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value)))
         )
-        self._turn = [0] * slots
+        self._next_request = [0] * slots
         self._sent_ns = [0] * slots
         self._splitter = FrameSplitter()
         self.accepted: asyncio.Future[None] = asyncio.get_running_loop().create_future()
@@ -159,14 +159,14 @@ class _Load(asyncio.Protocol):
     def _handle_replies(self, bodies: list[bytes]) -> None:
         now_ns = time.perf_counter_ns()
         out = []
-        count = self._count
+        counter = self._counter
         for message in [reply for body in bodies for reply in wire.decode_replies(body)]:
             slot = message.id
-            count.record(message.reply.outcome == "ok", now_ns - self._sent_ns[slot])
-            if count.running:
+            counter.record(message.reply.outcome == "ok", now_ns - self._sent_ns[slot])
+            if counter.running:
                 frames = self._frames[slot]
-                self._turn[slot] = turn = (self._turn[slot] + 1) % len(frames)
+                self._next_request[slot] = request_index = (self._next_request[slot] + 1) % len(frames)
                 self._sent_ns[slot] = now_ns
-                out.append(frames[turn])
+                out.append(frames[request_index])
         if out:
             self._transport.write(b"".join(out))

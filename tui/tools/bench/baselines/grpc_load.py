@@ -41,13 +41,13 @@ _FRAME_HEADER_BYTES: Final = 9
 class GrpcLoad(asyncio.Protocol):
     """One connection with `slots` calls in flight. A call that ends without a response message counts as failed."""
 
-    def __init__(self, path: bytes, slots: int, count: LoadCounter) -> None:
+    def __init__(self, path: bytes, slots: int, counter: LoadCounter) -> None:
         self._headers = _header_block(path)
-        self._count = count
+        self._counter = counter
         self._messages = encode_requests(
             slots, lambda slot, key, value: _grpc_message(put_request(key.encode(), value.encode()))
         )
-        self._turn = [0] * slots
+        self._next_request = [0] * slots
         self._calls: dict[int, _Call] = {}
         self._waiting: deque[int] = deque()  # slots blocked by flow control
         self._stream = -1
@@ -103,19 +103,19 @@ class GrpcLoad(asyncio.Protocol):
 
     def _finish_call(self, stream: int, call: _Call, out: list[bytes]) -> None:
         del self._calls[stream]
-        self._count.record(call.answered, time.perf_counter_ns() - call.sent_ns)
-        if self._count.running:
+        self._counter.record(call.answered, time.perf_counter_ns() - call.sent_ns)
+        if self._counter.running:
             out.append(self._start_call(call.slot))
 
     def _start_call(self, slot: int) -> bytes:
         """Return the frames of the slot's next call. If the window is too small, queue the slot and return b""."""
         messages = self._messages[slot]
-        message = messages[self._turn[slot]]
+        message = messages[self._next_request[slot]]
         if len(message) > self._window:
             self._waiting.append(slot)
             return b""
         self._window -= len(message)
-        self._turn[slot] = (self._turn[slot] + 1) % len(messages)
+        self._next_request[slot] = (self._next_request[slot] + 1) % len(messages)
         self._stream = stream = self._stream + 2
         self._calls[stream] = _Call(slot)
         return _frame(_HEADERS, _END_HEADERS, stream, self._headers) + _frame(_DATA, _END_STREAM, stream, message)

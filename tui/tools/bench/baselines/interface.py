@@ -21,7 +21,7 @@ KEYS: Final = 20_000
 CONNECTIONS_MAX: Final = 8
 # Enough distinct keys that caching does not inflate the result, and few enough to encode in advance.
 REQUESTS_PER_SLOT: Final = 64
-WARM_S: Final = 1.0
+WARM_UP_S: Final = 1.0
 
 
 class LoadResult(msgspec.Struct, frozen=True):

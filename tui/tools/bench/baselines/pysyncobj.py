@@ -23,7 +23,7 @@ SETTINGS: Final[dict[str, dict[str, Any]]] = {
     "pysyncobj": {},
     "pysyncobj-fast": {"appendEntriesPeriod": 0.001, "autoTickPeriod": 0.001},
 }
-LEADER_WITHIN_S: Final = 20.0
+LEADER_TIMEOUT_S: Final = 20.0
 POLL_INTERVAL_S: Final = 0.05
 NODE: Final = Path(__file__).with_name("pysyncobj_node.py")
 
@@ -43,15 +43,15 @@ class PySyncObj:
             )
         self._servers = servers = ServerProcesses(self.name, nodes)
         addresses = [f"127.0.0.1:{port}" for port in servers.ports]
-        for place, address in enumerate(addresses):
+        for index, address in enumerate(addresses):
             others = [other for other in addresses if other != address]
             spec = {"address": address, "others": others, "settings": SETTINGS[self.name]}
-            servers.spawn(f"n{place + 1}", [sys.executable, "-P", str(NODE), json.dumps(spec)], talks=True)
+            servers.spawn(f"n{index + 1}", [sys.executable, "-P", str(NODE), json.dumps(spec)], use_pipes=True)
         self._leader = await self._wait_for_leader(servers)
 
     async def _wait_for_leader(self, servers: ServerProcesses) -> subprocess.Popen[str]:
         try:
-            async with asyncio.timeout(LEADER_WITHIN_S):
+            async with asyncio.timeout(LEADER_TIMEOUT_S):
                 while True:
                     for process in servers.processes:
                         if (await _request(process, {"do": "status"}))["leads"]:
@@ -59,7 +59,7 @@ class PySyncObj:
                     await asyncio.sleep(POLL_INTERVAL_S)
         except TimeoutError:
             raise EnvironmentFailed(
-                f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_error_line('n1')}"
+                f"pysyncobj elected no leader within {LEADER_TIMEOUT_S:g} s: {servers.last_error_line('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
@@ -69,18 +69,18 @@ class PySyncObj:
         before = cpu_s(self._servers.pids)
         await _read(self._leader)  # returns when the measurement ends
         used_s = cpu_s(self._servers.pids) - before
-        found = await _read(self._leader)
-        return LoadResult(found["done"], found["failed"], found["took_s"], found["latencies_us"], used_s, -1.0)
+        result = await _read(self._leader)
+        return LoadResult(result["done"], result["failed"], result["took_s"], result["latencies_us"], used_s, -1.0)
 
     async def stop(self) -> None:
         if self._servers is not None:
             self._servers.close()
 
 
-async def _request(process: subprocess.Popen[str], order: dict[str, Any]) -> dict[str, Any]:
+async def _request(process: subprocess.Popen[str], request: dict[str, Any]) -> dict[str, Any]:
     assert process.stdin is not None, "the node was started with pipes"
     try:
-        process.stdin.write(json.dumps(order) + "\n")
+        process.stdin.write(json.dumps(request) + "\n")
         process.stdin.flush()
     except OSError as error:
         raise EnvironmentFailed(f"a pysyncobj node exited: {error.strerror}") from error

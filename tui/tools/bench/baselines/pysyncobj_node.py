@@ -20,7 +20,7 @@ from typing import Any
 
 from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf, replicated
 
-WARM_S = 1.0
+WARM_UP_S = 1.0
 KEYS = 20_000
 VALUE = "v" * 100
 
@@ -37,7 +37,7 @@ class Store(SyncObj):  # type: ignore[misc]
         self.items[key] = value
 
 
-class Loop:
+class ClosedLoopLoad:
     """A closed-loop load: each completed put starts the next one."""
 
     def __init__(self, store: Store) -> None:
@@ -49,9 +49,9 @@ class Loop:
 
     def put(self) -> None:
         key = f"key-{random.randrange(KEYS):012}"
-        self.store.put(key, VALUE, callback=self._answer(time.perf_counter_ns()))
+        self.store.put(key, VALUE, callback=self._completion_callback(time.perf_counter_ns()))
 
-    def _answer(self, sent_ns: int) -> Callable[[object, object], None]:
+    def _completion_callback(self, sent_ns: int) -> Callable[[object, object], None]:
         """Return the completion callback of a put, which records the result and starts the next put."""
 
         def answered(_: object, reason: object) -> None:
@@ -70,7 +70,7 @@ class Loop:
         stop = threading.Event()
         for _ in range(inflight):
             self.put()
-        stop.wait(WARM_S)
+        stop.wait(WARM_UP_S)
         send({"warm": True})
         self.counting = True
         began = time.perf_counter()
@@ -82,19 +82,19 @@ class Loop:
         return {"done": self.done, "failed": self.failed, "took_s": took_s, "latencies_us": self.latencies_us}
 
 
-def send(what: dict[str, Any]) -> None:
-    sys.stdout.write(json.dumps(what) + "\n")
+def send(message: dict[str, Any]) -> None:
+    sys.stdout.write(json.dumps(message) + "\n")
     sys.stdout.flush()
 
 
 def main() -> None:
     store = Store(json.loads(sys.argv[1]))
     for line in sys.stdin:
-        order = json.loads(line)
-        if order["do"] == "status":
+        request = json.loads(line)
+        if request["do"] == "status":
             send({"leads": bool(store._isLeader())})
         else:
-            send(Loop(store).run(order["inflight"], order["for_s"]))
+            send(ClosedLoopLoad(store).run(request["inflight"], request["for_s"]))
 
 
 if __name__ == "__main__":

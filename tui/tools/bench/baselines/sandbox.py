@@ -39,14 +39,14 @@ class ServerProcesses:
         return [process.pid for process in self.processes]
 
     def spawn(
-        self, name: str, command: Sequence[str], *, talks: bool = False, isolated: bool = False
+        self, name: str, command: Sequence[str], *, use_pipes: bool = False, isolated: bool = False
     ) -> subprocess.Popen[str]:
         """Start one server, with its standard error in a file of its own.
 
-        With `talks`, its standard input and output are pipes. With `isolated`, it does not get the user's environment.
+        `use_pipes` makes its standard input and output pipes. With `isolated`, it does not get the user's environment.
         """
         environment = _environment(server_environment() if isolated else os.environ)
-        pipe = subprocess.PIPE if talks else subprocess.DEVNULL
+        pipe = subprocess.PIPE if use_pipes else subprocess.DEVNULL
         with (self.path / f"{name}.err").open("wb") as errors:
             tether = [sys.executable, "-P", "-m", "tui.tools.bench.baselines.tether", str(os.getpid())]
             process = subprocess.Popen(

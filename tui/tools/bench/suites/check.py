@@ -39,7 +39,7 @@ from tui.tools.bench.histories import (
     with_late_stale_read,
 )
 from tui.tools.bench.report import Progress, Report, Target, table
-from tui.tools.bench.transactions import Store, generate_ring, generate_transactions
+from tui.tools.bench.transactions import DatabaseSpec, generate_single_cycle, generate_transactions
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -65,26 +65,41 @@ PARAMETERS: list[click.Parameter] = [
     ),
 ]
 
-AT_ONCE = 150  # the number of operations in the history in which all operations overlap
-AT_ONCE_MS = 50.0  # the performance target for the median time to check that history
+OVERLAPPING_OPERATIONS = 150  # the number of operations in the history in which all operations overlap
+OVERLAPPING_TARGET_MS = 50.0  # the performance target for the median time to check that history
 LONG_CLIENTS = 8  # the number of clients in the history of `--long`
 # The other types of history to generate.
-LOADS = (
-    HistorySpec("register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER_OPERATIONS, unknown=0.01),
+HISTORY_SPECS = (
+    HistorySpec(
+        "register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER_OPERATIONS, unknown_probability=0.01
+    ),
     HistorySpec("register, 10k ops, 20 clients, 1 key", 10_000, 20, 1, REGISTER_OPERATIONS),
-    HistorySpec("put/append/get, 10k ops, 10 clients a key, 10 keys", 10_000, 10, 10, APPEND_OPERATIONS, unknown=0.01),
+    HistorySpec(
+        "put/append/get, 10k ops, 10 clients a key, 10 keys",
+        10_000,
+        10,
+        10,
+        APPEND_OPERATIONS,
+        unknown_probability=0.01,
+    ),
     HistorySpec("put/append/get, 10k ops, 10 clients, 1 key", 10_000, 10, 1, APPEND_OPERATIONS),
     HistorySpec("put/append/get, 2k ops, 50 clients, 1 key", 2_000, 50, 1, APPEND_OPERATIONS),
 )
 
 # Transaction histories: the generator, which takes the size, and the consistency model to check.
 TRANSACTION_LOADS: dict[str, tuple[Callable[[int], Iterator[str]], str]] = {
-    "list-append": (partial(generate_transactions, Store("append")), "strict-serializable"),
-    "list-append, snapshots": (partial(generate_transactions, Store("append", "snapshot")), "snapshot-isolation"),
-    "list-append, stale reads": (partial(generate_transactions, Store("append", "stale")), "strict-serializable"),
-    "list-append, one cycle": (generate_ring, "strict-serializable"),
-    "rw-register": (partial(generate_transactions, Store("w")), "strict-serializable"),
-    "rw-register, stale reads": (partial(generate_transactions, Store("w", "stale")), "strict-serializable"),
+    "list-append": (partial(generate_transactions, DatabaseSpec("append")), "strict-serializable"),
+    "list-append, snapshots": (
+        partial(generate_transactions, DatabaseSpec("append", "snapshot")),
+        "snapshot-isolation",
+    ),
+    "list-append, stale reads": (
+        partial(generate_transactions, DatabaseSpec("append", "stale")),
+        "strict-serializable",
+    ),
+    "list-append, one cycle": (generate_single_cycle, "strict-serializable"),
+    "rw-register": (partial(generate_transactions, DatabaseSpec("w")), "strict-serializable"),
+    "rw-register, stale reads": (partial(generate_transactions, DatabaseSpec("w", "stale")), "strict-serializable"),
 }
 TARGET_TRANSACTIONS = 100_000
 TARGET_S = 30
@@ -97,22 +112,22 @@ class CheckTimes(msgspec.Struct, frozen=True):
 
     Attributes:
         read_ms: The time to parse the history.
-        judge_ms: The time to check the original history.
+        check_ms: The time to check the original history.
         steps: The search steps of that check.
         verdict: The verdict on the original history.
-        falsified_ms: The time to corrupt and check the history.
-        falsified: The verdict on the corrupted history.
+        corrupted_check_ms: The time to corrupt and check the history.
+        corrupted_verdict: The verdict on the corrupted history.
     """
 
     read_ms: float
-    judge_ms: float
+    check_ms: float
     steps: int
     verdict: str
-    falsified_ms: float
-    falsified: str
+    corrupted_check_ms: float
+    corrupted_verdict: str
 
 
-class _Answer(msgspec.Struct, frozen=True):
+class _CheckReport(msgspec.Struct, frozen=True):
     """The fields of a `check --json` report that the benchmark uses."""
 
     verdict: str
@@ -122,31 +137,36 @@ class _Answer(msgspec.Struct, frozen=True):
 def measure(report_progress: Progress, *, rounds: int, long: int = 0, transactions: int = 0) -> Report:
     """Check `rounds` histories of each type, and long histories of the sizes `long` and `transactions` if set."""
     histories_by_type = {
-        f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]
+        f"register, {OVERLAPPING_OPERATIONS} operations at once": [
+            concurrent_history(OVERLAPPING_OPERATIONS, seed) for seed in range(rounds)
+        ]
     }
     rows: dict[str, dict[str, float | int | list[str]]] = {}
-    for load in LOADS:
-        histories_by_type[load.what] = [generate_history(load, seed) for seed in range(rounds)]
-    for what, texts in histories_by_type.items():
-        report_progress(what)
-        rows[what] = _row([_check_twice(text) for text in texts], _memory_mb(texts[0]))
+    for spec in HISTORY_SPECS:
+        histories_by_type[spec.label] = [generate_history(spec, seed) for seed in range(rounds)]
+    for label, texts in histories_by_type.items():
+        report_progress(label)
+        rows[label] = _row([_check_twice(text) for text in texts], _memory_mb(texts[0]))
     lines = table(
         ["history", "parse ms", "check ms", "max ms", "corrupted ms", "steps", "MB"],
-        [_cells(what, row) for what, row in rows.items()],
+        [_cells(label, row) for label, row in rows.items()],
     )
     verdicts = sorted({str(row["verdicts"]) for row in rows.values()})
     lines += ["", f"verdicts (original, corrupted): {'; '.join(verdicts)}", ""]
     first = next(iter(rows.values()))
     target = Target(
-        f"{AT_ONCE} concurrent register operations, median", AT_ONCE_MS, float(str(first["judge_ms"])), "ms"
+        f"{OVERLAPPING_OPERATIONS} concurrent register operations, median",
+        OVERLAPPING_TARGET_MS,
+        float(str(first["judge_ms"])),
+        "ms",
     )
     document: dict[str, Any] = {"rounds": rounds, "histories": rows}
     if long:
-        document["long"] = found = _measure_long_history(report_progress, long)
+        document["long"] = results = _measure_long_history(report_progress, long)
         lines += [f"`faultline check` on a single-key history ({long} operations, {LONG_CLIENTS} clients):"]
         lines += [
             f"  {one['verdict']}: {one['verdict_s']} s to the verdict, {one['whole_s']} s total, {one['memory_mb']} MB"
-            for one in found
+            for one in results
         ]
     if not transactions:
         return Report(document, tuple(lines), (target,))
@@ -160,24 +180,24 @@ def _measure_transactions(report_progress: Progress, transactions: int) -> Repor
     rows: dict[str, list[dict[str, Any]]] = {}
     with TemporaryDirectory() as folder:
         path = Path(folder, "history.edn")
-        for what, (generate, model) in TRANSACTION_LOADS.items():
+        for label, (generate, model) in TRANSACTION_LOADS.items():
             for size in sizes:
-                report_progress(f"{what}, {size} transactions")
+                report_progress(f"{label}, {size} transactions")
                 with path.open("w", encoding="utf-8") as file:
                     file.writelines(generate(size))
                 measured = _check_in_subprocess(path, "--consistency", model)
-                rows.setdefault(what, []).append({"transactions": size, "consistency": model, **measured})
-    growth = {what: large["verdict_s"] / max(small["verdict_s"], 0.001) for what, (small, large) in rows.items()}
+                rows.setdefault(label, []).append({"transactions": size, "consistency": model, **measured})
+    growth = {label: large["verdict_s"] / max(small["verdict_s"], 0.001) for label, (small, large) in rows.items()}
     lines = table(
         ["transactions", "verdict", f"{sizes[0]:,}: s", f"{sizes[1]:,}: s", "growth", "CPU s", "MB"],
         [
             [
-                what,
+                label,
                 large["verdict"],
-                *(f"{seconds:.1f}" for seconds in (small["whole_s"], large["whole_s"], growth[what], large["cpu_s"])),
+                *(f"{seconds:.1f}" for seconds in (small["whole_s"], large["whole_s"], growth[label], large["cpu_s"])),
                 str(large["memory_mb"]),
             ]
-            for what, (small, large) in rows.items()
+            for label, (small, large) in rows.items()
         ],
     )
     subject = f"{transactions:,} transactions"
@@ -198,16 +218,16 @@ def _measure_long_history(report_progress: Progress, operations: int) -> list[di
     """
     report_progress(f"generating {operations} operations on one key")
     history = generate_history(
-        HistorySpec("long", operations, LONG_CLIENTS, 1, REGISTER_OPERATIONS, unknown=0.001), seed=1
+        HistorySpec("long", operations, LONG_CLIENTS, 1, REGISTER_OPERATIONS, unknown_probability=0.001), seed=1
     )
-    found = []
+    results = []
     with TemporaryDirectory() as folder:
-        for what in ("original", "with a corrupted read near the end"):
+        for label in ("original", "with a corrupted read near the end"):
             path = Path(folder, "history.jsonl")
-            path.write_text(history if what == "original" else with_late_stale_read(history), encoding="utf-8")
-            report_progress(f"{operations} operations on one key, {what}")
-            found.append(_check_in_subprocess(path))
-    return found
+            path.write_text(history if label == "original" else with_late_stale_read(history), encoding="utf-8")
+            report_progress(f"{operations} operations on one key, {label}")
+            results.append(_check_in_subprocess(path))
+    return results
 
 
 def _check_in_subprocess(path: Path, *options: str) -> dict[str, Any]:
@@ -221,7 +241,7 @@ def _check_in_subprocess(path: Path, *options: str) -> dict[str, Any]:
     )
     _, _, used = os.wait4(pid, 0)
     whole_s = round(time.perf_counter() - began, 3)
-    result = msgspec.json.decode(answer.read_bytes(), type=_Answer)
+    result = msgspec.json.decode(answer.read_bytes(), type=_CheckReport)
     memory_mb = round(max_rss_bytes(used.ru_maxrss) / 1e6)
     return {
         "verdict": result.verdict,
@@ -236,14 +256,14 @@ def _check_twice(text: str) -> CheckTimes:
     began = time.process_time()
     entries = read(text)
     was_read = time.process_time()
-    judgement = check_history(build_operations(entries))
+    result = check_history(build_operations(entries))
     ended = time.process_time()
-    falsified = check_history(build_operations(_with_corrupted_read(entries)))
+    corrupted_result = check_history(build_operations(_with_corrupted_read(entries)))
     last = time.process_time()
     times = [
         round((after - before) * 1_000, 1) for before, after in ((began, was_read), (was_read, ended), (ended, last))
     ]
-    return CheckTimes(times[0], times[1], judgement.steps, judgement.verdict, times[2], falsified.verdict)
+    return CheckTimes(times[0], times[1], result.steps, result.verdict, times[2], corrupted_result.verdict)
 
 
 def _with_corrupted_read(entries: list[HistoryEntry]) -> list[HistoryEntry]:
@@ -262,18 +282,18 @@ def _memory_mb(text: str) -> float:
         tracemalloc.stop()
 
 
-def _row(found: list[CheckTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
+def _row(results: list[CheckTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
     return {
-        "read_ms": statistics.median(one.read_ms for one in found),
-        "judge_ms": statistics.median(one.judge_ms for one in found),
-        "judge_ms_max": max(one.judge_ms for one in found),
-        "falsified_ms": statistics.median(one.falsified_ms for one in found),
-        "steps_max": max(one.steps for one in found),
+        "read_ms": statistics.median(one.read_ms for one in results),
+        "judge_ms": statistics.median(one.check_ms for one in results),
+        "judge_ms_max": max(one.check_ms for one in results),
+        "falsified_ms": statistics.median(one.corrupted_check_ms for one in results),
+        "steps_max": max(one.steps for one in results),
         "memory_mb": memory_mb,
-        "verdicts": sorted({f"{one.verdict}, {one.falsified}" for one in found}),
+        "verdicts": sorted({f"{one.verdict}, {one.corrupted_verdict}" for one in results}),
     }
 
 
-def _cells(what: str, row: dict[str, float | int | list[str]]) -> list[str]:
+def _cells(label: str, row: dict[str, float | int | list[str]]) -> list[str]:
     columns = ("read_ms", "judge_ms", "judge_ms_max", "falsified_ms", "steps_max", "memory_mb")
-    return [what, *(str(row[column]) for column in columns)]
+    return [label, *(str(row[column]) for column in columns)]

@@ -20,8 +20,8 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 from tui.option_types import Duration
 from tui.tools.bench.debugger_pilot import KEY_HELD, measure_time_screen
 from tui.tools.bench.parameters import Size
-from tui.tools.bench.pilot import EFFECT_WITHIN_S, Latencies, Pilot, StartupTimes, node_glyphs, selected_node
-from tui.tools.bench.process_tree import ROLES, DashboardProcesses, percent
+from tui.tools.bench.pilot import EFFECT_TIMEOUT_S, Latencies, Pilot, StartupTimes, node_glyphs, selected_node
+from tui.tools.bench.process_tree import ROLES, DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import ScreenCondition
@@ -90,7 +90,7 @@ def measure(
         before = processes.usage()
         keys = _measure_keys(progress, pilot, nodes, presses)
         if keys:
-            cpu["keys"] = percent(before, processes.usage())
+            cpu["keys"] = cpu_percent_by_role(before, processes.usage())
     finally:
         pilot.quit()
     if nodes <= FEW_NODES:
@@ -121,14 +121,14 @@ def _measure_cpu(
     for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
         progress(f"measuring CPU usage on screen {digit} for {for_s:g} s")
         if pilot.press(digit, _on_screen(digit)) is None:
-            raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
+            raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_TIMEOUT_S:g} s")
         pilot.terminal.read_for(SETTLE_S)
         before = processes.usage()
         bytes_before = pilot.terminal.received_bytes
         pilot.terminal.read_for(for_s)
         after = processes.usage()
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
-        results[f"{digit} {name}"] = {**percent(before, after), "kB_per_s": round(written, 1)}
+        results[f"{digit} {name}"] = {**cpu_percent_by_role(before, after), "kB_per_s": round(written, 1)}
     return {name: results[name] for name in sorted(results)}
 
 
@@ -206,7 +206,7 @@ def _report(
 def _summary(values: list[float | None]) -> Summary:
     """Summarize latencies in ms. None is a timeout, which counts as the full timeout duration."""
     timeouts = sum(value is None for value in values)
-    return summarise([1_000 * EFFECT_WITHIN_S if value is None else value for value in values], timeouts)
+    return summarise([1_000 * EFFECT_TIMEOUT_S if value is None else value for value in values], timeouts)
 
 
 def _lines(start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]) -> Iterator[str]:
@@ -236,7 +236,7 @@ def _cells(name: str, each: Summary) -> tuple[str, ...]:
         f"{each.p90:.1f}",
         f"{each.p99:.1f}",
         f"{each.max:.1f}",
-        str(each.late),
+        str(each.timed_out),
     )
 
 

@@ -50,9 +50,9 @@ PARAMETERS: list[click.Parameter] = [
 ]
 
 FAULTS: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
-WITHIN_S: Final = 30.0
+TIMEOUT_S: Final = 30.0
 # A follower counts as caught up if it lacks at most this many entries, which allows for those in flight.
-BEHIND_MAX: Final = 4
+LAG_ENTRIES_MAX: Final = 4
 # The target for the median failover time after a crash, as a multiple of the minimum election timeout.
 FAILOVER_RATIO_MAX: Final = 1.25
 QUANTILES: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0)
@@ -79,15 +79,15 @@ def measure(report_progress: Progress, *, nodes: int, trials: int, profile: str,
 
 def _run_simulated_trials(report_progress: Progress, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
     """Return the simulated failover times, by labels such as `150-300 crash`."""
-    found: dict[str, list[Micros]] = {}
-    for width in TIMEOUT_RANGES_MS:
-        report_progress(f"simulated: election timeouts of {width[0]} to {width[1]} ms")
-        for place, loss in enumerate(FAULTS):
-            first = 10_000 * (2 * seed + place)
-            found[f"{width[0]}-{width[1]} {loss}"] = [
-                failover_us(loss, width, first + trial, nodes) for trial in range(trials)
+    times_us: dict[str, list[Micros]] = {}
+    for timeout_range in TIMEOUT_RANGES_MS:
+        report_progress(f"simulated: election timeouts of {timeout_range[0]} to {timeout_range[1]} ms")
+        for fault_index, fault_type in enumerate(FAULTS):
+            first = 10_000 * (2 * seed + fault_index)
+            times_us[f"{timeout_range[0]}-{timeout_range[1]} {fault_type}"] = [
+                failover_us(fault_type, timeout_range, first + trial, nodes) for trial in range(trials)
             ]
-    return found
+    return times_us
 
 
 async def _run_live_trials(
@@ -96,21 +96,21 @@ async def _run_live_trials(
     rng = random.Random(seed)
     heartbeat_us = PROFILES[profile].raft.heartbeat_us
     spec = LabSpec(nodes=nodes, voters=nodes, profile=profile, seed=seed, workload_rate=20.0)
-    found: dict[str, list[Micros]] = {loss: [] for loss in FAULTS}
+    times_us: dict[str, list[Micros]] = {fault_type: [] for fault_type in FAULTS}
     async with asyncio.TaskGroup() as tasks:
         lab = await BenchLab.open(spec, tasks)
         try:
-            for loss, order in FAULTS.items():
+            for fault_type, command in FAULTS.items():
                 for number in range(1, trials + 1):
                     if number % 10 == 1:
-                        report_progress(f"{loss} {number} of {trials}")
-                    await lab.until(_is_settled, "a stable cluster", WITHIN_S)
+                        report_progress(f"{fault_type} {number} of {trials}")
+                    await lab.until(_is_settled, "a stable cluster", TIMEOUT_S)
                     await asyncio.sleep(heartbeat_us * (1 + rng.random()) / SECOND)
-                    found[loss].append(await _time_failover(lab, order))
+                    times_us[fault_type].append(await _time_failover(lab, command))
                     await lab.submit("heal")
         finally:
             await lab.close()
-    return found
+    return times_us
 
 
 def _is_settled(view: ClusterView) -> bool:
@@ -123,17 +123,17 @@ def _is_settled(view: ClusterView) -> bool:
     return leader_state is not None and all(
         state is not None
         and state.term == leader_state.term
-        and leader_state.last_index - state.last_index <= BEHIND_MAX
+        and leader_state.last_index - state.last_index <= LAG_ENTRIES_MAX
         for state in states
     )
 
 
-async def _time_failover(lab: BenchLab, order: str) -> Micros:
+async def _time_failover(lab: BenchLab, command: str) -> Micros:
     """Inject the fault, and return the time until the next leader announces itself."""
     stopwatch = _Stopwatch(max((reign.term for reign in lab.view.leader_terms), default=0))
     lab.listen(stopwatch.on_event)
-    await lab.submit(order)
-    await lab.until(lambda view: stopwatch.took_us is not None, "the next leader", WITHIN_S)
+    await lab.submit(command)
+    await lab.until(lambda view: stopwatch.took_us is not None, "the next leader", TIMEOUT_S)
     assert stopwatch.took_us is not None, "the wait above ensures it"
     return stopwatch.took_us
 
@@ -158,16 +158,16 @@ class _Stopwatch:
 # ---- report -------------------------------------------------------------------------------------------------------
 
 
-def _report(nodes: int, profile: str, found: dict[str, list[Micros]]) -> Report:
+def _report(nodes: int, profile: str, times_us: dict[str, list[Micros]]) -> Report:
     smallest_ms = PROFILES[profile].raft.election_min_us / MS
-    trials = {loss: sorted(took_us / MS for took_us in took) for loss, took in found.items()}
-    summaries = {loss: summarise(took) for loss, took in trials.items()}
+    trials = {fault_type: sorted(took_us / MS for took_us in took) for fault_type, took in times_us.items()}
+    summaries = {fault_type: summarise(took) for fault_type, took in trials.items()}
     document: dict[str, Any] = {
         "nodes": nodes,
         "profile": profile,
         "smallest_election_timeout_ms": smallest_ms,
         "failover_ms": msgspec.to_builtins(summaries),
-        "trials_ms": {loss: [round(each, 1) for each in took] for loss, took in trials.items()},
+        "trials_ms": {fault_type: [round(each, 1) for each in took] for fault_type, took in trials.items()},
     }
     target = Target(
         "median crash failover / minimum election timeout",
@@ -178,8 +178,8 @@ def _report(nodes: int, profile: str, found: dict[str, list[Micros]]) -> Report:
     return Report(document, tuple(_lines(trials, summaries, smallest_ms)), (target,))
 
 
-def _simulated_report(found: dict[str, list[Micros]]) -> Report:
-    trials = {name: sorted(took_us / MS for took_us in took) for name, took in found.items()}
+def _simulated_report(times_us: dict[str, list[Micros]]) -> Report:
+    trials = {name: sorted(took_us / MS for took_us in took) for name, took in times_us.items()}
     lines = ["Simulated failover time by election timeout range, ms"]
     lines += table(
         ("timeout, fault", "n", *(f"{point:.0%}" for point in QUANTILES), "median / min timeout"),
@@ -205,16 +205,16 @@ def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smalle
         heading,
         [
             (
-                loss,
-                str(summaries[loss].count),
+                fault_type,
+                str(summaries[fault_type].count),
                 *(f"{quantile(took, point):.0f}" for point in QUANTILES),
-                f"{summaries[loss].p50 / smallest_ms:.2f}×",
+                f"{summaries[fault_type].p50 / smallest_ms:.2f}×",
             )
-            for loss, took in trials.items()
+            for fault_type, took in trials.items()
         ],
     )
-    for loss, took in trials.items():
-        yield f"Cumulative distribution of failover time after a {loss}"
+    for fault_type, took in trials.items():
+        yield f"Cumulative distribution of failover time after a {fault_type}"
         yield from _chart(took)
 
 

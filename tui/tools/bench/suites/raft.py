@@ -25,9 +25,9 @@ from tui.tools.bench.baselines.pysyncobj import SETTINGS, PySyncObj
 from tui.tools.bench.parameters import Numbers
 from tui.tools.bench.report import Progress, Report, Target, table
 
-# The configurations of each system that `--against` accepts. Such a system is called a *baseline* or `peer` below.
+# The configurations of each system that `--against` accepts. Such a system is called a *baseline*.
 BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(SETTINGS)}
-OURS = Faultline.name
+FAULTLINE = Faultline.name
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -68,36 +68,41 @@ def measure(
     report_progress: Progress, *, nodes: int, against: str, inflight: tuple[int, ...], for_us: Micros, rounds: int
 ) -> Report:
     """Measure faultline and the systems in `against` at each concurrency level."""
-    peers = tuple(filter(None, against.split(",")))
-    unknown = [peer for peer in peers if peer not in BASELINES]
+    baselines = tuple(filter(None, against.split(",")))
+    unknown = [baseline for baseline in baselines if baseline not in BASELINES]
     if unknown:
         raise UsageError(f"--against: unknown system {unknown[0]!r} (choose from {', '.join(BASELINES)})")
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
-        figures = runner.run(_run_rounds(report_progress, nodes, peers, inflight, for_us / SECOND, rounds))
-    return _report(nodes, peers, inflight, figures)
+        results = runner.run(_run_rounds(report_progress, nodes, baselines, inflight, for_us / SECOND, rounds))
+    return _report(nodes, baselines, inflight, results)
 
 
 async def _run_rounds(
-    report_progress: Progress, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
+    report_progress: Progress,
+    nodes: int,
+    baselines: tuple[str, ...],
+    inflight: tuple[int, ...],
+    for_s: float,
+    rounds: int,
 ) -> Results:
-    figures: Results = {}
+    results: Results = {}
     for number in range(1, rounds + 1):
-        for system in _create_systems(peers):
+        for system in _create_systems(baselines):
             report_progress(f"round {number} of {rounds}: {system.name}, {nodes} nodes")
             try:
                 await system.start(nodes)
                 for concurrency in inflight:
-                    figures.setdefault((system.name, concurrency), []).append(await system.load(concurrency, for_s))
+                    results.setdefault((system.name, concurrency), []).append(await system.load(concurrency, for_s))
             finally:
                 await system.stop()
-    return figures
+    return results
 
 
-def _create_systems(peers: tuple[str, ...]) -> list[BenchedSystem]:
+def _create_systems(baselines: tuple[str, ...]) -> list[BenchedSystem]:
     systems: list[BenchedSystem] = [Faultline()]
-    if "etcd" in peers:
+    if "etcd" in baselines:
         systems.append(Etcd())
-    if "pysyncobj" in peers:
+    if "pysyncobj" in baselines:
         systems += [PySyncObj(name) for name in SETTINGS]
     return systems
 
@@ -105,34 +110,35 @@ def _create_systems(peers: tuple[str, ...]) -> list[BenchedSystem]:
 # ---- report -------------------------------------------------------------------------------------------------------
 
 
-def _row(found: list[LoadResult]) -> dict[str, float]:
+def _row(measured: list[LoadResult]) -> dict[str, float]:
     """Return the medians over the rounds, for one store at one concurrency level."""
-    rows = [_metrics(each) for each in found]
+    rows = [_metrics(each) for each in measured]
     return {name: round(statistics.median(row[name] for row in rows), 3) for name in rows[0]}
 
 
-def _metrics(found: LoadResult) -> dict[str, float]:
-    ordered = sorted(found.latencies_us) or [0]
+def _metrics(measured: LoadResult) -> dict[str, float]:
+    ordered = sorted(measured.latencies_us) or [0]
     return {
-        "per_s": found.done / found.took_s,
+        "per_s": measured.done / measured.took_s,
         "p50_ms": ordered[len(ordered) // 2] / 1_000,
         "p99_ms": ordered[min(len(ordered) - 1, len(ordered) * 99 // 100)] / 1_000,
-        "cpu_s_per_1000": 1_000 * found.server_cpu_s / max(1, found.done),
-        "load_cores": found.load_cpu_s / found.took_s if found.load_cpu_s >= 0 else -1.0,
-        "failed": float(found.failed),
+        "cpu_s_per_1000": 1_000 * measured.server_cpu_s / max(1, measured.done),
+        "load_cores": measured.load_cpu_s / measured.took_s if measured.load_cpu_s >= 0 else -1.0,
+        "failed": float(measured.failed),
     }
 
 
-def _ratios(figures: Results, peer: str, concurrency: int) -> tuple[float, float]:
-    """Return faultline's throughput and CPU time per operation, each as a ratio to the baseline system `peer`.
+def _ratios(results: Results, baseline: str, concurrency: int) -> tuple[float, float]:
+    """Return faultline's throughput and CPU time per operation, each as a ratio to the baseline system's.
 
     Each round is compared with the baseline's fastest configuration in that round. The results are the median ratios.
     """
     per_s = []
     cpu = []
-    for number, ours in enumerate(figures[OURS, concurrency]):
+    for number, ours in enumerate(results[FAULTLINE, concurrency]):
         best = max(
-            (figures[name, concurrency][number] for name in BASELINES[peer]), key=lambda each: each.done / each.took_s
+            (results[name, concurrency][number] for name in BASELINES[baseline]),
+            key=lambda each: each.done / each.took_s,
         )
         mine = _metrics(ours)
         theirs = _metrics(best)
@@ -141,18 +147,22 @@ def _ratios(figures: Results, peer: str, concurrency: int) -> tuple[float, float
     return statistics.median(per_s), statistics.median(cpu)
 
 
-def _report(nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], figures: Results) -> Report:
+def _report(nodes: int, baselines: tuple[str, ...], inflight: tuple[int, ...], results: Results) -> Report:
     rows = {
-        f"{name} {concurrency}": {"store": name, "inflight": concurrency, **_row(found)}
-        for (name, concurrency), found in figures.items()
+        f"{name} {concurrency}": {"store": name, "inflight": concurrency, **_row(measured)}
+        for (name, concurrency), measured in results.items()
     }
-    ratios = {(peer, concurrency): _ratios(figures, peer, concurrency) for peer in peers for concurrency in inflight}
+    ratios = {
+        (baseline, concurrency): _ratios(results, baseline, concurrency)
+        for baseline in baselines
+        for concurrency in inflight
+    }
     document: dict[str, Any] = {
         "nodes": nodes,
         "figures": list(rows.values()),
         "ratios": [
-            {"peer": peer, "inflight": concurrency, "per_s": round(per_s, 2), "cpu_per_op": round(cpu, 3)}
-            for (peer, concurrency), (per_s, cpu) in ratios.items()
+            {"peer": baseline, "inflight": concurrency, "per_s": round(per_s, 2), "cpu_per_op": round(cpu, 3)}
+            for (baseline, concurrency), (per_s, cpu) in ratios.items()
         ],
     }
     return Report(document, tuple(_lines(rows, ratios)), tuple(_targets(ratios)))
@@ -172,7 +182,7 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
             f"{row['load_cores']:.2f}" if row["load_cores"] >= 0 else "in leader",
             f"{row['failed']:.0f}",
         )
-        for row in sorted(rows.values(), key=lambda row: (row["inflight"], row["store"] != OURS, row["store"]))
+        for row in sorted(rows.values(), key=lambda row: (row["inflight"], row["store"] != FAULTLINE, row["store"]))
     ]
     yield from table(heading, cells)
     if ratios:
@@ -180,18 +190,27 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
         yield from table(
             ("baseline", "in flight", "commits", "CPU per op"),
             [
-                (peer, str(concurrency), f"{per_s:.2f}×", f"{cpu:.2f}×")
-                for (peer, concurrency), (per_s, cpu) in ratios.items()
+                (baseline, str(concurrency), f"{per_s:.2f}×", f"{cpu:.2f}×")
+                for (baseline, concurrency), (per_s, cpu) in ratios.items()
             ],
         )
 
 
 def _targets(ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[Target]:
-    for peer, concurrency, times, part in TARGETS:
-        if (peer, concurrency) in ratios:
-            per_s, cpu = ratios[peer, concurrency]
-            yield Target(f"commits vs. {peer}, {concurrency} in flight", times, round(per_s, 2), "×", at_least=True)
-            if part:
+    for baseline, concurrency, throughput_ratio_min, cpu_ratio_max in TARGETS:
+        if (baseline, concurrency) in ratios:
+            per_s, cpu = ratios[baseline, concurrency]
+            yield Target(
+                f"commits vs. {baseline}, {concurrency} in flight",
+                throughput_ratio_min,
+                round(per_s, 2),
+                "×",
+                at_least=True,
+            )
+            if cpu_ratio_max:
                 yield Target(
-                    f"CPU per operation vs. {peer}, {concurrency} in flight", round(part, 2), round(cpu, 2), "×"
+                    f"CPU per operation vs. {baseline}, {concurrency} in flight",
+                    round(cpu_ratio_max, 2),
+                    round(cpu, 2),
+                    "×",
                 )

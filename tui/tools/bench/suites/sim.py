@@ -60,12 +60,12 @@ class LoadRun(msgspec.Struct, frozen=True):
 
 def measure(report_progress: Progress, *, seeds: int, rounds: int, millions: int) -> Report:
     """Run the workloads alternately for `rounds` rounds, then the memory test if `millions` is set."""
-    runs: dict[str, list[LoadRun]] = {what: [] for what in LOADS}
+    runs: dict[str, list[LoadRun]] = {label: [] for label in LOADS}
     for number in range(1, rounds + 1):
         report_progress(f"round {number} of {rounds}")
-        for what, setup in LOADS.items():
-            runs[what].append(_run_workload(setup, seeds))
-    rows = {what: _row(what, found) for what, found in runs.items()}
+        for label, setup in LOADS.items():
+            runs[label].append(_run_workload(setup, seeds))
+    rows = {label: _row(label, found) for label, found in runs.items()}
     heading = ["workload", "messages/s", "client share", "heartbeats/s", "gossip/s", "µs/step", "simulated s/s"]
     lines = table(heading, [_cells(*row) for row in rows.items()])
     targets = [
@@ -104,14 +104,14 @@ def _require_passed(outcome: Outcome) -> None:
         )
 
 
-def _row(what: str, found: list[LoadRun]) -> dict[str, float]:
-    if any(other.outcomes != found[0].outcomes for other in found):
-        raise EnvironmentFailed(f"workload {what!r} gave different results in different rounds")
-    one = LoadRun(statistics.median(each.cpu_s for each in found), found[0].outcomes)
+def _row(label: str, rounds: list[LoadRun]) -> dict[str, float]:
+    if any(other.outcomes != rounds[0].outcomes for other in rounds):
+        raise EnvironmentFailed(f"workload {label!r} gave different results in different rounds")
+    one = LoadRun(statistics.median(each.cpu_s for each in rounds), rounds[0].outcomes)
     return {
         "messages_per_s": round(one.per_s("messages")),
-        "messages_per_s_min": round(min(each.per_s("messages") for each in found)),
-        "messages_per_s_max": round(max(each.per_s("messages") for each in found)),
+        "messages_per_s_min": round(min(each.per_s("messages") for each in rounds)),
+        "messages_per_s_max": round(max(each.per_s("messages") for each in rounds)),
         "of_clients": round(one.count("client_messages") / one.count("messages"), 3),
         "heartbeats_per_s": round(one.per_s("heartbeats")),
         "gossip_per_s": round(one.per_s("gossip")),
@@ -121,10 +121,10 @@ def _row(what: str, found: list[LoadRun]) -> dict[str, float]:
     }
 
 
-def _cells(what: str, row: dict[str, float]) -> list[str]:
+def _cells(label: str, row: dict[str, float]) -> list[str]:
     columns = ("heartbeats_per_s", "gossip_per_s", "us_per_step", "virtual_s_per_s")
     return [
-        _LOAD_LABELS.get(what, what),
+        _LOAD_LABELS.get(label, label),
         f"{row['messages_per_s']:,}",
         f"{row['of_clients']:.0%}",
         *(f"{row[column]:,}" for column in columns),

@@ -153,7 +153,7 @@ def test_repeated_fault_shares_one_lane() -> None:
     long = ObservedFault(
         0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.workload_start_ns, run.workload_start_ns + 2_000_000_000
     )
-    short = replace(long, ms=100.0, ended_ns=run.workload_start_ns + 100_000_000)
+    short = replace(long, duration_ms=100.0, ended_ns=run.workload_start_ns + 100_000_000)
     (alone,), (both,) = (lanes([replace(run, faults=faults)], [60], 20) for faults in ((long,), (long, short)))
     assert both == alone
     assert both[0][1][0].count("▒") > 20

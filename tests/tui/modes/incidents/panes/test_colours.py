@@ -26,7 +26,7 @@ def touched() -> dict[str, IncidentView]:
     """Return the run unchanged, with a changed setting, and with a manual fault."""
     run = incidents_at(1.6).runs["broken"]
     hand = ObservedFault(-1, "cut", "w1 | w2 payd", "hand", None, run.workload_start_ns + 500_000_000)
-    card = replace(hand, step=0, on="time")
+    card = replace(hand, step=0, trigger="time")
     alone = {"broken": run}
     return {
         "untouched": incidents_at(1.6, ("broken",)),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.watch.differences import Texts
+from scenarios.watch.differences import FinalTexts
 from tests.tui.row_text import lines
 from tui.modes.incidents.panes.final_texts import render_rows
 
@@ -17,7 +17,9 @@ def told(broken: dict[str, str], canonical: str = RIGHT, width: int = 80) -> lis
     return lines(
         [
             tuple(row)
-            for row in render_rows(Texts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14)
+            for row in render_rows(
+                FinalTexts(TYPED, broken, dict.fromkeys(("alice", "bob", "docs"), canonical)), width, 14
+            )
         ]
     )
 
@@ -42,7 +44,9 @@ def test_fixed_excerpt_starts_at_the_same_words_despite_an_offset() -> None:
 
 def test_text_missing_from_the_fixed_run_is_inverted() -> None:
     found = render_rows(
-        Texts({}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}),
+        FinalTexts(
+            {}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}
+        ),
         80,
         14,
     )

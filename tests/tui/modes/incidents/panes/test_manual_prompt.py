@@ -170,11 +170,11 @@ def test_fault_reason_fits_80_columns(card: IncidentSpec) -> None:
     """The prompt uses the reason's first clause, up to a colon or semicolon."""
     for fault in card.faults:
         said = told(
-            asking(PendingFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.why)), 80
+            asking(PendingFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.reason)), 80
         )[0]
-        assert re.split("[:;] ", fault.why)[0] in said
+        assert re.split("[:;] ", fault.reason)[0] in said
 
 
 def test_prompt_mentions_that_one_answer_covers_fifty_restarts() -> None:
     first = next(card for card in load_specs() if card.slug == "gossip-storm").faults[0]
-    assert "rolling restart of all 50 nodes" in told(asking(PendingFault(first.do, "n1", 20.0, first.why)), 80)[0]
+    assert "rolling restart of all 50 nodes" in told(asking(PendingFault(first.do, "n1", 20.0, first.reason)), 80)[0]

@@ -38,7 +38,7 @@ def test_narration_matches_the_run_state(name: str, said: str) -> None:
 def test_active_fault_is_narrated_unless_very_short() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
-    late = replace(run.faults[0], ms=700.0)
+    late = replace(run.faults[0], duration_ms=700.0)
     assert (
         "w1 is paused for 1.2 s: behind"
         in sentence(replace(view, runs={"broken": replace(run, faults=(late,))}), UIS["run"])[0]
@@ -57,7 +57,7 @@ def test_fault_reason_is_shortened_by_whole_clauses() -> None:
     )
     opened = replace(
         run.description,
-        planned_faults=(replace(run.description.planned_faults[0], why=long), *run.description.planned_faults[1:]),
+        planned_faults=(replace(run.description.planned_faults[0], reason=long), *run.description.planned_faults[1:]),
     )
     told = " ".join(
         " ".join(
@@ -304,7 +304,7 @@ def test_manual_kill_shows_the_restart_key() -> None:
     assert sentence(replace(view, runs={"broken": replace(run, faults=(killed,))}), UIS["run"])[0].endswith(
         " Press r to restart it."
     )
-    back = replace(killed, ms=2_000.0)
+    back = replace(killed, duration_ms=2_000.0)
     assert "Press r" not in sentence(replace(view, runs={"broken": replace(run, faults=(back,))}), UIS["run"])[0]
 
 

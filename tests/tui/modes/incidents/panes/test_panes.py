@@ -223,7 +223,7 @@ def test_response_faults_are_described() -> None:
     for fault, words in (
         (held, "Broken run: responses from payd to checkout are delayed by 1.5 s each (manual), 3 affected so far."),
         (
-            replace(held, do="drop_response", ms=None),
+            replace(held, fault_type="drop_response", duration_ms=None),
             "checkout are dropped after the requests are processed (manual), 3 affected so far.",
         ),
     ):
