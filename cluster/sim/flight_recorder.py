@@ -23,6 +23,7 @@ from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry import events as e
 from cluster.telemetry.control import HistoryLine, TraceBatch
+from cluster.telemetry.observed import ObservedInput, ObservedMessage
 from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, NEW_NODE, RECORD, START, LostMessage, Record, SentMessage, Turn, Value
 
@@ -89,6 +90,7 @@ class _FlightRecorder:
         if isinstance(record, Turn):
             self._add_turn(record)
         elif isinstance(record, LostMessage) and (sent := self._in_flight.pop(record.number, None)) is not None:
+            assert not isinstance(sent.message, ObservedMessage), "the simulator runs only built-in nodes"
             self._append(
                 LossReport(
                     record.at_us, sent.sender, sent.receiver, record.where, record.why, record.fault, sent.message
@@ -163,7 +165,8 @@ class _FlightRecorder:
 
 def _note_of(step: _NodeStep) -> Note:
     turn = step.turn
-    sent = [(message.receiver, message.message) for message in turn.sent]
+    assert not isinstance(turn.input, ObservedInput), "the simulator runs only built-in nodes"
+    sent = [(each.receiver, each.message) for each in turn.sent if not isinstance(each.message, ObservedMessage)]
     handled_input = START if turn.input_kind == START else turn.input
     return turn_note(
         turn.at_us, turn.at_us, handled_input, step.fields if turn.changed else (), sent, turn.writes, turn.reports
