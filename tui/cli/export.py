@@ -10,6 +10,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.telemetry.events import Event, LabOpened
+from cluster.telemetry.exported_names import exported_name
 from cluster.telemetry.traffic import OWN, StdinWritten
 from cluster.text.escaping import escape_controls
 
@@ -92,7 +93,7 @@ def _fields_by_name(event: Event) -> dict[str, object]:
     if isinstance(event, StdinWritten):
         text = event.data.decode(errors="replace")
         return {"event": "StdinWritten", "at_us": event.at_us, "node": event.node, "epoch": event.epoch, "data": text}
-    return {"event": type(event).__name__} | _json_fields(event)
+    return {"event": exported_name(type(event))} | _json_fields(event)
 
 
 def _json_fields(record: msgspec.Struct) -> dict[str, object]:

@@ -1,0 +1,28 @@
+"""The names under which `faultline export` writes events. They stay the same when an event's class is renamed."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster.telemetry.events import Event
+
+# By the event's tag. Any other event is exported under its class name.
+_EXPORTED_NAMES: Final = {
+    "complaint": "NodeComplaint",
+    "enlist": "NodeEnlisted",
+    "fault-ack": "FaultHeard",
+    "group": "GroupChanged",
+    "light": "LightChanged",
+    "mark": "AppliedMark",
+    "role": "RoleTaken",
+    "seat": "SeatChanged",
+    "shadow": "Shadow",
+    "snap": "SnapshotMade",
+    "verdict": "Verdict",
+    "vote": "VoteGiven",
+}
+
+
+def exported_name(event_type: type[Event]) -> str:
+    """Return the value of the `event` key for events of this type."""
+    return _EXPORTED_NAMES.get(str(event_type.__struct_config__.tag), event_type.__name__)
