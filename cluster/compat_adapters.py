@@ -67,7 +67,7 @@ def resolved(command: BaseCommand, roster: Roster) -> BaseCommand:
 
 def targets_of(command: BaseCommand, roster: Roster) -> tuple[NodeId, ...]:
     """Return the nodes that a resolved command affects."""
-    return command.touched(roster)
+    return command.affected_nodes(roster)
 
 
 def pairs_of(command: BaseCommand, roster: Roster) -> tuple[Pair, ...]:

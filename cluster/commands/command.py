@@ -47,7 +47,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
         """Return a copy with roles replaced by nodes. Raises `UsageError` if a target matches nothing."""
         return self
 
-    def touched(self, roster: Roster) -> tuple[NodeId, ...]:
+    def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         """Return the affected nodes. Fault lists show them, and `heal n1` ends the faults that affect n1."""
         return ()
 
@@ -56,15 +56,15 @@ class BaseCommand(msgspec.Struct, frozen=True):
         return ()
 
     @property
-    def cuts(self) -> bool:
+    def blocks_links(self) -> bool:
         """Whether the affected links drop all messages."""
         return False
 
-    def silenced(self) -> tuple[NodeId, ...]:
+    def stopped_nodes(self) -> tuple[NodeId, ...]:
         """Return the nodes whose processes do not run while the fault lasts, as after `pause` or `crash`."""
         return ()
 
-    def diskless(self) -> tuple[NodeId, ...]:
+    def nodes_with_failed_disk(self) -> tuple[NodeId, ...]:
         """Return the nodes that keep running, but cannot write to disk while the fault lasts."""
         return ()
 
@@ -84,7 +84,7 @@ class NodeCommand(BaseCommand, frozen=True):
     def resolved(self, roster: Roster) -> Self:
         return msgspec.structs.replace(self, targets=resolve(self.targets, roster))
 
-    def touched(self, roster: Roster) -> tuple[NodeId, ...]:
+    def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return self.targets
 
     @property

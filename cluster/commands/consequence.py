@@ -52,12 +52,12 @@ def _consequence_for_one_choice(command: BaseCommand, roster: Roster) -> str | N
             return None
         case model.Remove(targets=targets):
             return _consequence_of_remove(targets, roster)
-    severed = (*roster.severed, *(resolved.links_touched(roster) if resolved.cuts else ()))
+    severed = (*roster.severed, *(resolved.links_touched(roster) if resolved.blocks_links else ()))
     after = replace(
         roster,
-        paused=(*roster.paused, *resolved.silenced()),
+        paused=(*roster.paused, *resolved.stopped_nodes()),
         severed=severed,
-        diskless=(*roster.diskless, *resolved.diskless()),
+        diskless=(*roster.diskless, *resolved.nodes_with_failed_disk()),
     )
     needed = roster.quorum
     voters = len(roster.voters)

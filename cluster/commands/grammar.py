@@ -66,7 +66,12 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     if verb is None:
         raise UnknownVerb(first, _suggested_verb(name, dialect))
     line = Line(
-        text, Word(name, first.column), rest, dialect, lasts=verb.lasts, parse=lambda part: parse(part, dialect)
+        text,
+        Word(name, first.column),
+        rest,
+        dialect,
+        accepts_duration=verb.lasts,
+        parse=lambda part: parse(part, dialect),
     )
     if verb.lasts:
         _take_duration_at_end(line)

@@ -15,13 +15,14 @@ class InjectedBug(msgspec.Struct, frozen=True):
 
     Attributes:
         does: What the bug makes a node or client do.
-        shown_by: Commands that make a checker fail in a live lab. Empty if only the simulator finds the bug quickly.
-        needs: Other settings, with their values, without which the bug has no effect.
+        trigger_commands: Commands that make a checker fail in a live lab. Empty if only the simulator finds the bug
+            quickly.
+        required_settings: Other settings, with their values, without which the bug has no effect.
     """
 
     does: str
-    shown_by: tuple[str, ...] = ()
-    needs: tuple[tuple[str, str], ...] = ()
+    trigger_commands: tuple[str, ...] = ()
+    required_settings: tuple[tuple[str, str], ...] = ()
 
 
 # Commands that leave the leader and one follower on their own side of a partition: a minority of five voters.
@@ -62,7 +63,7 @@ INJECTED_BUGS = {
     "purge_tombstones_early": InjectedBug(
         "purges gossip tombstones within five rounds without resetting lagging peers, so they keep deleted keys",
         ("isolate followers.1 for 3s",),
-        needs=(("key_workload_rounds", str(KEY_WORKLOAD_ROUNDS)),),
+        required_settings=(("key_workload_rounds", str(KEY_WORKLOAD_ROUNDS)),),
     ),
     "retry_without_session": InjectedBug("retries without a client session, so a write can be applied twice"),
     "reuse_generation": InjectedBug(

@@ -38,14 +38,14 @@ class Line:
         rest: list[Word],
         dialect: Dialect,
         *,
-        lasts: bool,
+        accepts_duration: bool,
         parse: Callable[[str], BaseCommand],
     ) -> None:
         self.text = text
         self.dialect = dialect
         self.verb = verb
         self.words = rest
-        self.accepts_duration = lasts
+        self.accepts_duration = accepts_duration
         self.parse = parse
         self.for_us = 0
 

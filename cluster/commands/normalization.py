@@ -12,15 +12,15 @@ from collections.abc import Iterable
 
 # Excludes the em dash, which is punctuation and never a hyphen or minus sign.
 _HYPHENS = "\u2010\u2011\u2012\u2013\u2212\ufe63"
-_DOUBLE = "\u201c\u201d\u201e\u201f\u00ab\u00bb\u2033"
-_SINGLE = "\u2018\u2019\u201a\u201b\u2032\u00b4`"
+_DOUBLE_QUOTES = "\u201c\u201d\u201e\u201f\u00ab\u00bb\u2033"
+_SINGLE_QUOTES = "\u2018\u2019\u201a\u201b\u2032\u00b4`"
 _ARROWS = "\u2192\u21d2\u27a1\u279c\u203a"
 # Zero-width characters. They separate words as a space does.
 _ZERO_WIDTH = "\u00ad\u200b\u200c\u200d\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2060\u2066\u2067\u2068\u2069\ufeff"
-_PLAIN = {
+_REPLACEMENTS = {
     **dict.fromkeys(map(ord, _HYPHENS), "-"),
-    **dict.fromkeys(map(ord, _DOUBLE), '"'),
-    **dict.fromkeys(map(ord, _SINGLE), "'"),
+    **dict.fromkeys(map(ord, _DOUBLE_QUOTES), '"'),
+    **dict.fromkeys(map(ord, _SINGLE_QUOTES), "'"),
     **dict.fromkeys(map(ord, _ARROWS), ">"),
     **dict.fromkeys(map(ord, _ZERO_WIDTH), " "),
     0x3BC: "µ",  # Greek mu -> micro sign
@@ -36,7 +36,7 @@ _ZERO_WIDTH_AT_WORD_EDGE = re.compile(rf"(?<!\S)[{_ZERO_WIDTH}]+|[{_ZERO_WIDTH}]
 
 def normalize_characters(text: str) -> str:
     """Replace typographic dashes, quotes, arrows, fullwidth and zero-width characters with their plain forms."""
-    return text if text.isascii() else text.translate(_PLAIN)
+    return text if text.isascii() else text.translate(_REPLACEMENTS)
 
 
 def strip_zero_width(text: str) -> str:

@@ -113,7 +113,7 @@ def check_bug_names(names: Iterable[str]) -> None:
 def with_bugs(policy: Policy, names: Iterable[str]) -> Policy:
     """Return a copy of `policy` with the named bugs injected, and with the settings that they need."""
     for name in names:
-        for setting, value in ((name, bug_settings()[name]), *INJECTED_BUGS[name].needs):
+        for setting, value in ((name, bug_settings()[name]), *INJECTED_BUGS[name].required_settings):
             policy = with_setting(policy, setting, value)
     return policy
 

@@ -28,7 +28,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
         words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and
             "ID" to active fault ids. Other words are literal.
         lasts: Whether it accepts `for 3s`.
-        shown_as: Replaces `verb` in help and on screens.
+        display_name: Replaces `verb` in help and on screens.
         aliases: Further spellings that the parser accepts.
     """
 
@@ -42,13 +42,13 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
     example: str
     words: tuple[str, ...] = ()
     lasts: bool = False
-    shown_as: str = ""
+    display_name: str = ""
     aliases: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
         """The verb as help, completion and screens show it."""
-        return self.shown_as or self.verb
+        return self.display_name or self.verb
 
     @property
     def spellings(self) -> tuple[str, ...]:

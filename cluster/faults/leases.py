@@ -133,8 +133,8 @@ class LeaseTable:
         self._last_id += 1
         return self._last_id
 
-    def grant(self, command: model.Leased, roster: Roster, asked: str, by: str, now: Micros) -> Lease:
-        """Create the lease of a resolved fault, which the client `by` requested with the text `asked`.
+    def grant(self, command: model.Leased, roster: Roster, requested_text: str, by: str, now: Micros) -> Lease:
+        """Create the lease of a resolved fault, which the client `by` submitted as `requested_text`.
 
         Raises `UsageError` if `LEASES_MAX` faults are active, or if the fault has no effect.
         """
@@ -151,9 +151,9 @@ class LeaseTable:
         lease = Lease(
             id=fault_id,
             command=command,
-            requested_text=asked,
+            requested_text=requested_text,
             by=by,
-            targets=command.touched(roster),
+            targets=command.affected_nodes(roster),
             began_us=now,
             until_us=self._now_or_freeze_time(now) + round(duration_us / self.pace) if duration_us else 0,
             plan=plan,

@@ -83,11 +83,11 @@ def _delay(fault: LinkFault, rng: Rng) -> Micros:
     return max(0, delay)
 
 
-def compose(leases: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> FaultPlan:
-    """Combine the plans of individual faults (`leases`) into one, with links and nodes in a deterministic order."""
+def compose(plans: Iterable[FaultPlan], version: int = 0, pace: float = 1.0) -> FaultPlan:
+    """Combine the plans of individual faults into one, with links and nodes in a deterministic order."""
     links: dict[tuple[NodeId, NodeId], LinkFault] = {}
     nodes: dict[NodeId, NodeFault] = {}
-    for plan in leases:
+    for plan in plans:
         for link in plan.links:
             key = (link.source, link.target)
             links[key] = compose_links(links[key], link) if key in links else link

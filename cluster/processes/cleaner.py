@@ -18,7 +18,7 @@ from pathlib import Path
 from cluster.runtime.platform import close_all_but
 
 # Dying child processes may still write files while the removal begins.
-_TRIES = 50
+_REMOVE_ATTEMPTS = 50
 _RETRY_PAUSE_S = 0.02
 
 
@@ -53,7 +53,7 @@ def _wait_and_remove(pipe: int, path: Path) -> None:
         os.dup2(null, standard)
     close_all_but(pipe)
     os.read(pipe, 1)
-    for _ in range(_TRIES):
+    for _ in range(_REMOVE_ATTEMPTS):
         shutil.rmtree(path, ignore_errors=True)
         if not path.exists():
             return

@@ -19,7 +19,7 @@ LINES_MAX = 10
 LINE_CHARS_MAX = 300
 _TAIL_BYTES = 8_192
 _CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGBUS, signal.SIGABRT, signal.SIGFPE, signal.SIGILL, signal.SIGSYS)
-_TRACEBACK_DRAWING = " |+-^~"  # the decoration characters in Python tracebacks
+_TRACEBACK_DECORATION = " |+-^~"  # the decoration characters in Python tracebacks
 
 
 class Exit(msgspec.Struct, frozen=True):
@@ -63,7 +63,7 @@ class OutOfMemoryKills:
 
 def describe_exit(status: int, log_tail: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
     """Describe an exit. `status` comes from `os.waitstatus_to_exitcode`, and `log_tail` from `read_log_tail`."""
-    stripped = (line.strip(_TRACEBACK_DRAWING) for line in reversed(log_tail))
+    stripped = (line.strip(_TRACEBACK_DECORATION) for line in reversed(log_tail))
     reason = next((text for text in stripped if any(map(str.isalpha, text))), "")
     if status == 0:  # an unrequested clean exit means that something else asked the process to stop
         return Exit(f"exited with 0, probably after a SIGTERM {FROM_OUTSIDE}", "", 0, log_tail, crashed=False)

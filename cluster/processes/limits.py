@@ -18,21 +18,22 @@ RECOMMENDED_OPEN_FILES = 1_024
 THREADS_PER_NODE = 6
 
 
-def check_limits(what: str, *, files: int, processes: int) -> None:
+def check_limits(subject: str, *, files: int, processes: int) -> None:
     """Raise the soft limits as needed, and raise `EnvironmentFailed` if they are still too low.
 
-    `what` names the subject in the error ("a lab of 5 nodes"). `files` is the most that any one process needs.
+    `subject` appears in the error ("a lab of 5 nodes"). `files` is the most that any one process needs.
     """
     if (allowed := _raise_limit(resource.RLIMIT_NOFILE, RECOMMENDED_OPEN_FILES)) < files:
         raise EnvironmentFailed(
-            f"{what} needs {files} open files per process, but the limit is {allowed}: "
+            f"{subject} needs {files} open files per process, but the limit is {allowed}: "
             f"run ulimit -n {RECOMMENDED_OPEN_FILES}"
         )
     if os.getuid() == 0:  # the process limit does not apply to root
         return
     if (allowed := _raise_limit(resource.RLIMIT_NPROC, processes)) < processes:
         raise EnvironmentFailed(
-            f"{what} needs {processes} processes and threads, but the limit is {allowed}: run ulimit -u {2 * processes}"
+            f"{subject} needs {processes} processes and threads, but the limit is {allowed}: "
+            f"run ulimit -u {2 * processes}"
         )
 
 

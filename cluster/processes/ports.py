@@ -20,8 +20,8 @@ from itertools import islice
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime.platform import ephemeral_ports
 
-_LOWEST = 15_000
-_HIGHEST = 65_535
+_PORT_MIN = 15_000
+_PORT_MAX = 65_535
 _PORTS_PER_BLOCK = 128
 
 
@@ -53,13 +53,13 @@ def allocate(count: int, explicit: int = 0) -> Ports:
         if len(found) == count:
             return Ports(found, (guard, *(_hold_block_ports(first) if _overlaps(first, ephemeral) else ())))
         guard.close()
-    raise EnvironmentFailed(f"cannot find {count} free ports between {_LOWEST} and {_HIGHEST} on 127.0.0.1")
+    raise EnvironmentFailed(f"cannot find {count} free ports between {_PORT_MIN} and {_PORT_MAX} on 127.0.0.1")
 
 
 def _blocks(ephemeral: range) -> list[int]:
     """Return the first port of every block, with the blocks outside the ephemeral range first."""
     return sorted(
-        range(_LOWEST, _HIGHEST - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK), key=lambda first: _overlaps(first, ephemeral)
+        range(_PORT_MIN, _PORT_MAX - _PORTS_PER_BLOCK, _PORTS_PER_BLOCK), key=lambda first: _overlaps(first, ephemeral)
     )
 
 
@@ -85,7 +85,7 @@ def _hold_block_ports(first: int) -> list[socket.socket]:
 def allocate_next(taken: Iterable[int]) -> int:
     """Return the next free port after `taken` in the same block. Raise `EnvironmentFailed` if there is none."""
     last = max(taken)
-    end = last - (last - _LOWEST) % _PORTS_PER_BLOCK + _PORTS_PER_BLOCK
+    end = last - (last - _PORT_MIN) % _PORTS_PER_BLOCK + _PORTS_PER_BLOCK
     for port in range(last + 1, end):
         if is_free(port):
             return port

@@ -10,17 +10,17 @@ from cluster.telemetry.events import Event
 
 
 class IdleSession:
-    """Yields no events until it is closed, and rejects every command with the message `why`."""
+    """Yields no events until it is closed, and rejects every command with the message `reason`."""
 
     observer = False
     name = ""
 
-    def __init__(self, why: str = "no lab is running") -> None:
-        self._why = why
+    def __init__(self, reason: str = "no lab is running") -> None:
+        self._reason = reason
         self._closed = asyncio.Event()
 
     async def submit(self, text: str) -> int:
-        raise UsageError(self._why)
+        raise UsageError(self._reason)
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
         await self._closed.wait()

@@ -28,7 +28,7 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.processes import launch, rundir
 from cluster.processes.exits import describe_exit, read_log_tail
-from cluster.session.startup import STARTUP_ANSWER
+from cluster.session.startup import STARTUP_RESPONSE
 from cluster.telemetry.control import (
     BreakpointReached,
     ControlMessage,
@@ -181,9 +181,9 @@ class LiveSession:
         """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""
         self._connection.send(CONTROL, SetBreakpoints(texts))
 
-    def resume_lab(self, lose: tuple[NodeId, ...] = ()) -> None:
-        """Resume a frozen lab. The nodes in `lose` drop the message at which a breakpoint stopped them."""
-        self._connection.send(CONTROL, ResumeNodes(lose))
+    def resume_lab(self, drop_at: tuple[NodeId, ...] = ()) -> None:
+        """Resume a frozen lab. The nodes in `drop_at` drop the message at which a breakpoint stopped them."""
+        self._connection.send(CONTROL, ResumeNodes(drop_at))
 
     def pause_events(self) -> None:
         """Pause the event stream, but stay attached."""
@@ -353,7 +353,7 @@ class _Connection(FramedConnection[ControlMessage]):
 
 def _decode_startup_response(body: bytes) -> Opened:
     """Decode the supervisor's startup response. Raise `UsageError` or `EnvironmentFailed` if it reports a failure."""
-    match STARTUP_ANSWER.decode_body(body):
+    match STARTUP_RESPONSE.decode_body(body):
         case Opened() as opened:
             return opened
         case NotOpened(why=why, usage=usage):

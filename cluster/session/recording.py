@@ -23,7 +23,7 @@ from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX, Micros, NodeId
 from cluster.net.framing import HEADER_BYTES
 from cluster.session.recording_format import (
-    FRAME_BEGINNING,
+    FRAME_START_PATTERN,
     FrameContent,
     decode_frame,
     read_header,
@@ -37,7 +37,7 @@ from cluster.text.input_files import RejectedFile, open_file
 from cluster.text.input_limits import RECORDING_BYTES_MAX
 
 _SEARCH_CHUNK_BYTES = 1 << 20
-_OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_BEGINNING`
+_OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_START_PATTERN`
 # One corrupt timestamp can hide behind a later one, so each scan may find more. Ordinary damage needs two scans; the
 # limit is for files full of garbage.
 _SCANS_MAX = 8
@@ -88,7 +88,7 @@ class _Index:
         events, so that skipping it leaves no gap in the client history.
         """
         batch = () if content is None else content.events
-        known = nodes_if_plausible(batch, self._known, whole=not self.damaged)
+        known = nodes_if_plausible(batch, self._known, is_complete=not self.damaged)
         if content is None or known is None or self.offset in self.excluded_offsets:
             self.damaged_from = self.damaged_from if self.damaged else self.offset
             self.damaged += 1
@@ -210,7 +210,7 @@ class Recording:
         while chunk := self._file.read(_SEARCH_CHUNK_BYTES):
             buffer = buffer[-_OVERLAP_BYTES:] + chunk
             # Every frame has one of these bytes, and testing for them skips zeros much faster than the regex does.
-            if (b"\xa4" in buffer or b"\xa5" in buffer) and (found := FRAME_BEGINNING.search(buffer)):
+            if (b"\xa4" in buffer or b"\xa5" in buffer) and (found := FRAME_START_PATTERN.search(buffer)):
                 return self._file.tell() - len(buffer) + found.start() - HEADER_BYTES
         return None
 

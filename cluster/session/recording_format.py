@@ -34,16 +34,16 @@ VERSION: Final = 1
 MARK: Final = b"FAULTLINE-RECORDING "  # every recording begins with it, whatever its version
 MAGIC: Final = MARK + b"%d\n" % VERSION
 # The start of a frame body: its msgpack array length and type tag. The checksum adds one item to the array.
-FRAME_BEGINNING: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
+FRAME_START_PATTERN: Final = re.compile(rb"[\x92-\x95](?:\xa5heard|\xa4hist|\xa5turns)")
 _TYPES_WITH_CHECKSUM: Final = (b"\x93\xa5heard", b"\x94\xa4hist", b"\x95\xa4hist", b"\x95\xa5turns")
-_TURNS: Final = b"\x94\xa5turns"
+_TRACE_FRAME_START: Final = b"\x94\xa5turns"
 # The "turns" tag is omitted, because a reader that resynchronizes after damage would take it for the start of a frame.
-_TURNS_IN_HISTORY: Final = b"\xa4hist\x90\x90\x93"
+_WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_MARK: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_MARK) + 4
 _NAMES_SHOWN = 5
-_HEAD = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
-_HEAD_BYTES_MAX: Final = len(MARK) + 7
+_HEADER = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
+_HEADER_BYTES_MAX: Final = len(MARK) + 7
 
 
 def read_header(file: BinaryIO, name: str) -> int:
@@ -51,8 +51,8 @@ def read_header(file: BinaryIO, name: str) -> int:
 
     Raise `UsageError` if the header is missing or damaged, and `NewerFormat` if its version exceeds `VERSION`.
     """
-    head = file.read(_HEAD_BYTES_MAX)
-    if (found := _HEAD.match(head)) is None:
+    head = file.read(_HEADER_BYTES_MAX)
+    if (found := _HEADER.match(head)) is None:
         packed = "; it is compressed: unpack it first (gunzip)" if head.startswith(b"\x1f\x8b") else ""
         raise UsageError(
             f"{name} is {'a recording with a damaged header' if head.startswith(MARK) else 'not a recording'}{packed}"
@@ -64,7 +64,7 @@ def read_header(file: BinaryIO, name: str) -> int:
 
 def wrap_in_history_frame(frame: bytes) -> bytes:
     """Wrap a `TraceBatch` frame in an empty history frame. Nodes leave enough room in a frame for the added bytes."""
-    body = b"\x94" + _TURNS_IN_HISTORY + frame[HEADER_BYTES + len(_TURNS) :]
+    body = b"\x94" + _WRAPPED_TRACE_START + frame[HEADER_BYTES + len(_TRACE_FRAME_START) :]
     return len(body).to_bytes(HEADER_BYTES, "big") + body
 
 
@@ -99,8 +99,8 @@ def decode_frame(body: bytes) -> FrameContent | None:
     """Decode a frame body. Return None if it is damaged."""
     if not _is_checksum_right(body):
         return None
-    if body.startswith(b"\x95" + _TURNS_IN_HISTORY):
-        body = _TURNS + body[1 + len(_TURNS_IN_HISTORY) : -_CHECKSUM_BYTES]
+    if body.startswith(b"\x95" + _WRAPPED_TRACE_START):
+        body = _TRACE_FRAME_START + body[1 + len(_WRAPPED_TRACE_START) : -_CHECKSUM_BYTES]
     try:
         message = CONTROL.decode_body(body)
     except ProtocolError:

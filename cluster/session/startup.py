@@ -14,7 +14,7 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
 from cluster.telemetry.control import LabSpec, NotOpened, Opened
 
-STARTUP_ANSWER: Codec[Opened | NotOpened] = Codec(Opened | NotOpened)
+STARTUP_RESPONSE: Codec[Opened | NotOpened] = Codec(Opened | NotOpened)
 
 
 def read_spec(stream: BinaryIO) -> LabSpec:

@@ -20,7 +20,7 @@ from cluster.sim.script_run import Execution, ScriptRun
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.expectation import WRITES_STOPPED_US, ExpectationCheck
-from cluster.telemetry.script.schedule import AFTERMATH_US, RUN_MIN_US
+from cluster.telemetry.script.schedule import RUN_MIN_US, SETTLE_TIME_US
 from cluster.telemetry.view import ClusterView
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class Revision1ScriptRun(ScriptRun):
         self.needs_events = bool(expected)
         self.expects_writes = "writes" in expected
         self._length_us = max(
-            RUN_MIN_US, *(line.at_us + _duration_us(line.command) + AFTERMATH_US for line in self._lines)
+            RUN_MIN_US, *(line.at_us + _duration_us(line.command) + SETTLE_TIME_US for line in self._lines)
         )
 
     @property

@@ -171,7 +171,7 @@ class AttachedClient:
             delay_s = _SLOW_BATCH_DELAY_S if isinstance(event, _DELAYABLE_EVENTS) else _BATCH_DELAY_S
             self._flush_by(self._flushed_at + delay_s)
 
-    def offer_turns(self, batch: TraceBatch, frame: bytes) -> None:
+    def offer_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
         """Queue a node's trace batch for a debugger. If the connection is busy, drop it and report that in the next."""
         if not self._wants_trace or self._events_paused:
             return
@@ -319,10 +319,10 @@ class LabAttachServer(AttachServer[AttachedClient]):
         for client in self.clients:
             client.offer_breakpoint_hit(hit)
 
-    def forward_turns(self, batch: TraceBatch, frame: bytes) -> None:
+    def forward_trace_batch(self, batch: TraceBatch, frame: bytes) -> None:
         """Send a node's trace batch to the attached debuggers. `frame` is `batch`, already encoded."""
         for client in self.clients:
-            client.offer_turns(batch, frame)
+            client.offer_trace_batch(batch, frame)
 
     def greet(self, connection: ControlConnection, hello: Hello) -> ConnectionHandler:
         """Attach a client under a unique name. Raise `ProtocolError` if the server is full."""

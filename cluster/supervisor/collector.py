@@ -140,7 +140,7 @@ class Collector:
             if isinstance(event, NodeReady):
                 self._registry.ready(event)
 
-    def handle_turns(self, batch: TraceBatch) -> None:
+    def handle_trace_batch(self, batch: TraceBatch) -> None:
         """Forward a batch of the debugger's trace."""
         self._on_trace_batch(batch)
 

@@ -33,7 +33,7 @@ class CommittedProgress:
     """Tracks the newest commit that a leader has reported. Pass events to `handle_event`, and `save` periodically.
 
     Attributes:
-        before: The entry that the previous lab on this data saved.
+        previous: The entry that the previous lab on this data saved.
     """
 
     def __init__(self, directory: Path) -> None:
@@ -42,7 +42,7 @@ class CommittedProgress:
             self._newest = msgspec.json.decode(read_file(directory / _FILE, STATE_BYTES_MAX), type=CommittedEntry)
         except (OSError, *UNDECODABLE):
             self._newest = CommittedEntry()
-        self._saved = self.before = self._newest
+        self._saved = self.previous = self._newest
 
     def forget(self) -> None:
         """Start from zero, because an operator has wiped data."""
@@ -52,7 +52,7 @@ class CommittedProgress:
         if isinstance(event, LeaderCommit):
             # The first commit replaces `before` even if it is older. That means lost entries, which are reported
             # once, at startup.
-            known = CommittedEntry() if self._newest is self.before else self._newest
+            known = CommittedEntry() if self._newest is self.previous else self._newest
             self._newest = max(known, CommittedEntry(event.term, event.index))
 
     def save(self) -> None:

@@ -30,10 +30,10 @@ class DebugRelay:
         self._attach_server = attach_server
         self._record = record
 
-    def forward_turns(self, batch: TraceBatch) -> None:
+    def forward_trace_batch(self, batch: TraceBatch) -> None:
         frame = CONTROL.encode(batch)
         self._record(frame)
-        self._attach_server.forward_turns(batch, frame)
+        self._attach_server.forward_trace_batch(batch, frame)
 
     def forward_breakpoint_hit(self, hit: BreakpointReached) -> None:
         """Freeze the rest of the lab along with the stopped node, and notify the debuggers."""

@@ -67,35 +67,35 @@ class FaultInjector:
             )
         )
 
-    def end(self, lease: Lease, why: str) -> None:
+    def end(self, lease: Lease, reason: str) -> None:
         """Remove a lease if it is still active, and report its end. The caller reconciles."""
         if lease in self._leases.active():
             self._leases.end(lease.id)
-        self._event_hub.emit(FaultEnded(now_us(), lease.id, why, lease.residue))
+        self._event_hub.emit(FaultEnded(now_us(), lease.id, reason, lease.residue))
 
-    def end_and_reconcile(self, leases: tuple[Lease, ...], why: str) -> None:
+    def end_and_reconcile(self, leases: tuple[Lease, ...], reason: str) -> None:
         """End the leases and apply the result. If no lease remains, call `on_healed`."""
         for lease in leases:
-            self.end(lease, why)
-        self.reconcile(because=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {why}")
+            self.end(lease, reason)
+        self.reconcile(because=f"fault {', '.join(f'#{lease.id}' for lease in leases)} {reason}")
         if leases and not len(self._leases):
             self._on_healed()
 
-    def release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
+    def release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], reason: str) -> None:
         """End the pauses or crashes (`kind`) of these nodes only. A lease ends once it has no targets left.
 
         The caller must then call `reconcile`.
         """
         ended, narrowed = self._leases.release(kind, nodes)
         for lease in ended:
-            self.end(lease, why)
+            self.end(lease, reason)
         for lease in narrowed:
             self.announce(lease, now_us())
 
-    def clear(self, why: str) -> None:
+    def clear(self, reason: str) -> None:
         """End every lease without restarting or resuming any process. The caller takes over the processes."""
         for lease in self._leases.active():
-            self.end(lease, why)
+            self.end(lease, reason)
         self._crashed.clear()
 
     def reconcile(self, because: str = "") -> None:

@@ -40,7 +40,7 @@ class ManagedProcess:
     # Desired state.
     should_run: bool = False
     should_pause: bool = False
-    why: str = "started"  # the reason to report with the next change
+    reason: str = "started"  # reported with the next change
     # Actual state.
     epoch: int = 0  # incremented on every start
     process: str = ""  # the current process's name in the zygote; empty if there is none
@@ -120,19 +120,19 @@ class Fleet:
 
     # ---- desired state ------------------------------------------------------------------------------------------
 
-    def set_running(self, name: str, running: bool, why: str) -> None:
+    def set_running(self, name: str, running: bool, reason: str) -> None:
         """Start the member, or kill it with SIGKILL."""
         member = self._members[name]
         member.should_run = running
-        member.why = why
+        member.reason = reason
         self._reconcile(member)
 
-    def set_paused(self, name: str, paused: bool, why: str) -> None:
+    def set_paused(self, name: str, paused: bool, reason: str) -> None:
         """Pause or resume the member. The setting also applies to processes that start later."""
         member = self._members[name]
         if member.should_pause != paused and member.can_pause:
             member.should_pause = paused
-            member.why = why
+            member.reason = reason
             self._reconcile(member)
 
     def terminate(self, name: str) -> None:
@@ -140,7 +140,7 @@ class Fleet:
         member = self._members[name]
         member.should_run = False
         member.should_pause = False
-        member.why = "the lab ended"
+        member.reason = "the lab ended"
         if member.process:
             if member.stopped:
                 self._continue(member)
@@ -188,10 +188,10 @@ class Fleet:
         match report:
             case Started(pid=pid):
                 member.pid = pid
-                self._report_state(member, "starting", member.why)
+                self._report_state(member, "starting", member.reason)
             case Stopped():
                 self._report_state(
-                    member, "paused", member.why if member.is_stop_pending else f"SIGSTOP {FROM_OUTSIDE}"
+                    member, "paused", member.reason if member.is_stop_pending else f"SIGSTOP {FROM_OUTSIDE}"
                 )
                 member.is_stop_pending = False
             case Continued():
@@ -199,14 +199,14 @@ class Fleet:
             case Exited(status=status):
                 # A node prefixes its log lines with its name, which the event already carries.
                 self._process_ended(member, self._children.describe_exit(status, member.log, f"{member.name}: "))
-            case Refused(reason=why):
-                self._process_ended(member, Exit(f"not started: {why}", "", None, (), crashed=True))
+            case Refused(reason=reason):
+                self._process_ended(member, Exit(f"not started: {reason}", "", None, (), crashed=True))
 
     def _process_continued(self, member: ManagedProcess) -> None:
         self._report_state(
             member,
             "up" if member.ready else "starting",
-            member.why if member.is_continue_pending else f"SIGCONT {FROM_OUTSIDE}",
+            member.reason if member.is_continue_pending else f"SIGCONT {FROM_OUTSIDE}",
         )
         member.is_continue_pending = False
         if member.stopped:
@@ -216,8 +216,8 @@ class Fleet:
         """Mark every process as down: the zygote's children die with it."""
         for member in list(self._by_process.values()):
             member.should_run = False
-            member.why = ZYGOTE_GONE
-            self._process_ended(member, Exit(member.why, "", None, (), crashed=False))
+            member.reason = ZYGOTE_GONE
+            self._process_ended(member, Exit(member.reason, "", None, (), crashed=False))
 
     def ready(self, event: NodeReady) -> None:
         """Mark a node as up. A node counts as up only after it has reported that it is serving."""
@@ -225,18 +225,18 @@ class Fleet:
         if member is not None and event.epoch == member.epoch and member.process and not member.ready:
             member.ready = True
             if not member.stopped:
-                self._report_state(member, "up", member.why)
+                self._report_state(member, "up", member.reason)
 
     def _process_ended(self, member: ManagedProcess, exit: Exit) -> None:
         del self._by_process[member.process]
         expected = member.killed or not member.should_run
         if member.killed:
-            why = f"{exit.signal or exit.description} ({member.why})"
+            reason = f"{exit.signal or exit.description} ({member.reason})"
         else:
-            why = exit.description if member.should_run else member.why
+            reason = exit.description if member.should_run else member.reason
         member.process = ""
         member.stopped = False
-        self._report_state(member, "down", why)
+        self._report_state(member, "down", reason)
         pid = member.pid
         member.pid = 0
         if expected:
@@ -260,8 +260,8 @@ class Fleet:
         )
         self._event_hub.emit(event)
 
-    def _report_state(self, member: ManagedProcess, state: str, why: str) -> None:
+    def _report_state(self, member: ManagedProcess, state: str, reason: str) -> None:
         member.state = state
         if member.is_node:
-            changed = ProcessChanged(now_us(), member.name, state, member.pid, member.epoch, why)
+            changed = ProcessChanged(now_us(), member.name, state, member.pid, member.epoch, reason)
             self._event_hub.emit(changed)

@@ -87,8 +87,8 @@ class Lab:
             voters=self.members.voters,
             policy=self.members.policy,
             profile=self._spec.profile,
-            committed=self._committed.before.index,
-            committed_term=self._committed.before.term,
+            committed=self._committed.previous.index,
+            committed_term=self._committed.previous.term,
         )
 
     def announce(self) -> None:

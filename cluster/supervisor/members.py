@@ -89,14 +89,14 @@ class Members:
     def nodes(self) -> tuple[NodeId, ...]:
         return tuple(self.ports)
 
-    def start_node(self, node: NodeId, why: str) -> None:
+    def start_node(self, node: NodeId, reason: str) -> None:
         with suppress(OSError):  # on a full disk, for example, the node hits the same error and reports it on exit
             self._data_dir(node).mkdir(mode=0o700, parents=True, exist_ok=True)
-        self._fleet.set_running(node, True, why)
+        self._fleet.set_running(node, True, reason)
 
-    def start_clients(self, why: str) -> None:
+    def start_clients(self, reason: str) -> None:
         for client in self._fleet.clients:
-            self._fleet.set_running(client, True, why)
+            self._fleet.set_running(client, True, reason)
 
     def add_node(self, node: NodeId) -> None:
         """Give a new node a port, announce it to all processes and start it.

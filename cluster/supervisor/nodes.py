@@ -43,7 +43,7 @@ class NodeListener(Protocol):
 
     def handle_batch(self, node: NodeConnection, batch: Batch) -> None: ...
 
-    def handle_turns(self, batch: TraceBatch) -> None: ...
+    def handle_trace_batch(self, batch: TraceBatch) -> None: ...
 
     def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None: ...
 
@@ -94,7 +94,7 @@ class NodeConnection:
             case Batch():
                 self._listener.handle_batch(self, message)
             case TraceBatch(node=self.node):
-                self._listener.handle_turns(message)
+                self._listener.handle_trace_batch(message)
             case OrderResult(request=number):
                 response = self._pending.get(number)
                 if response is not None and not response.done():

@@ -34,7 +34,7 @@ from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.standard_streams import install_lossy_stderr
 from cluster.session.journal import HistoryFile, Journal
-from cluster.session.startup import STARTUP_ANSWER, read_spec
+from cluster.session.startup import STARTUP_RESPONSE, read_spec
 from cluster.supervisor import data_dir, startup
 from cluster.supervisor.attach import LabAttachServer
 from cluster.supervisor.checkers import all_sockets_read
@@ -117,9 +117,9 @@ def with_seed(spec: LabSpec) -> LabSpec:
     return msgspec.structs.replace(spec, seed=1 + secrets.randbelow(0xFFFF)) if spec.seed is None else spec
 
 
-def _report_startup_failure(response_pipe: BinaryIO, why: str, *, usage: bool) -> int:
+def _report_startup_failure(response_pipe: BinaryIO, reason: str, *, usage: bool) -> int:
     """Send `NotOpened` to the UI process, and return the exit code for a usage or an environment error."""
-    response_pipe.write(STARTUP_ANSWER.encode(NotOpened(why, usage)))
+    response_pipe.write(STARTUP_RESPONSE.encode(NotOpened(reason, usage)))
     response_pipe.flush()
     return EXIT_USAGE if usage else EXIT_ENVIRONMENT
 
@@ -174,18 +174,18 @@ class _OutputFiles:
     def _record_write_failure(self, outcome: CommandOutcome, detail: str) -> None:
         self._write_failures.append(CommandResult(outcome, detail))
 
-    def event(self, event: Event) -> None:
+    def write_event(self, event: Event) -> None:
         """Write an event to the recording, if there is one."""
         if self.journal is not None:
             self.journal.write(event)
 
-    def line(self, line: HistoryLine) -> None:
+    def write_history_line(self, line: HistoryLine) -> None:
         """Write a client history line to the history file and the recording."""
         self.history.write(line)
         if self.journal is not None:
             self.journal.write_history(line)
 
-    def turns(self, frame: bytes) -> None:
+    def write_trace_frame(self, frame: bytes) -> None:
         """Write an encoded batch of the debugger's trace to the recording, if there is one."""
         if self.journal is not None:
             self.journal.write_trace_frame(frame)
@@ -227,21 +227,23 @@ async def _serve(
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[str] = loop.create_future()
 
-    def end(why: str) -> None:
+    def end(reason: str) -> None:
         if not ending.done():
-            ending.set_result(why)
+            ending.set_result(reason)
 
     event_hub = EventHub()
     tasks = asyncio.TaskGroup()
     if spec.own is None:
-        lab = Lab(spec, location, event_hub, children, tasks, output_files.line)
+        lab = Lab(spec, location, event_hub, children, tasks, output_files.write_history_line)
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
         from cluster.supervisor.own.executor import OwnExecutor
         from cluster.supervisor.own.lab import OwnLab
 
-        lab = OwnLab(spec, location, event_hub, children, tasks, output_files.line, output_files.event, end)
+        lab = OwnLab(
+            spec, location, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
+        )
         executor = OwnExecutor(lab)
         start = partial(lab.start, executor.execute)
     attach_server = LabAttachServer(
@@ -250,17 +252,17 @@ async def _serve(
         partial(_end_unless_kept, lab, end),
         partial(handle_debug_request, lab.nodes, lab.time),
     )
-    relay = DebugRelay(lab.time, attach_server, output_files.turns)
+    relay = DebugRelay(lab.time, attach_server, output_files.write_trace_frame)
     collector = Collector(
         lab.fleet,
         event_hub,
         lab.nodes,
         lab.clients,
         attach_server.greet,
-        relay.forward_turns,
+        relay.forward_trace_batch,
         relay.forward_breakpoint_hit,
     )
-    event_hub.listen(output_files.event)
+    event_hub.listen(output_files.write_event)
     event_hub.listen(lab.checkers.handle_event)
     event_hub.listen(lab.handle_event)
 
@@ -269,28 +271,28 @@ async def _serve(
         lab.fleet.handle_zygote_lost()
 
     await children.connect(lab.handle_process_report, on_zygote_lost)
-    why = ""
+    reason = ""
     failed = False
     try:
         async with tasks:
             await collector.open(location.socket_path)
             _end_on_signals(loop, end, lab)
             await _watch_ui_pipe(loop, ui_pipe, attach_server, end, tasks)
-            response_pipe.write(STARTUP_ANSWER.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
+            response_pipe.write(STARTUP_RESPONSE.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
             response_pipe.close()
             start()
             tasks.create_task(_run_periodic_work(lab, output_files, attach_server))
-            why = await ending
+            reason = await ending
             raise _LabEnded
     except* _LabEnded:
         pass
     except* Exception as failures:  # noqa: BLE001 - a bug must still lead to an orderly shutdown, and be reported
         traceback.print_exception(failures)
-        why = f"the supervisor failed: {failures.exceptions[0]}"
+        reason = f"the supervisor failed: {failures.exceptions[0]}"
         failed = True
     output_files.flush()
     output_files.report_write_failures(event_hub)  # now, because clients receive nothing after `LabClosed`
-    clean = await end_lab(lab, children, collector, attach_server, why)
+    clean = await end_lab(lab, children, collector, attach_server, reason)
     output_files.flush()
     lab.save_committed()
     return clean and not failed

@@ -21,7 +21,7 @@ _DISCONNECT_WITHIN_S = 0.5
 
 
 async def end_lab(
-    lab: Lab, children: ProcessOwner, collector: Collector, attach_server: LabAttachServer, why: str
+    lab: Lab, children: ProcessOwner, collector: Collector, attach_server: LabAttachServer, reason: str
 ) -> bool:
     """Shut the lab down, send `LabClosed` to the attached clients, and return whether the shutdown was clean."""
     lab.begin_shutdown()
@@ -41,13 +41,13 @@ async def end_lab(
     problems = [f"{name.partition('.')[0]} did not exit" for name in sorted(result.survivors)]
     if not lab.fleet.none_stopped:
         problems.append("a process was still paused")
-    if why == ZYGOTE_GONE:
+    if reason == ZYGOTE_GONE:
         problems.append(result.zygote.description)
     elif result.zygote.code != 0:  # a zygote that was killed could not report what happened to its children
         problems.append("the zygote did not exit cleanly")
     if not collector.close():
         problems.append("the control socket was not removed")
     clean = not problems
-    lab.event_hub.emit(LabClosed(now_us(), clean, why if clean else f"{why}: {', '.join(problems)}"))
+    lab.event_hub.emit(LabClosed(now_us(), clean, reason if clean else f"{reason}: {', '.join(problems)}"))
     await attach_server.close(_DISCONNECT_WITHIN_S)
     return clean

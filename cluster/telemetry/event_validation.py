@@ -32,11 +32,11 @@ _ROLES = frozenset(map(str, Role))
 
 
 def nodes_if_plausible(
-    batch: Iterable[e.Event], known: frozenset[NodeId], *, whole: bool = True
+    batch: Iterable[e.Event], known: frozenset[NodeId], *, is_complete: bool = True
 ) -> frozenset[NodeId] | None:
     """Return the nodes that exist after `batch`, given those `known` before it, or None if an event is implausible.
 
-    If earlier events were lost (`whole` is false, or `known` is empty), any well-formed node name is accepted.
+    If earlier events were lost (`is_complete` is false, or `known` is empty), any well-formed node name is accepted.
     """
     for event in batch:
         if isinstance(event, e.LabOpened):
@@ -46,7 +46,7 @@ def nodes_if_plausible(
         if not _is_within_bounds(event) or not _is_plausible(event, known):
             return None
         named = _nodes_mentioned(event)
-        if not known.issuperset(named) and ((whole and known) or not all(map(is_node_id, named))):
+        if not known.issuperset(named) and ((is_complete and known) or not all(map(is_node_id, named))):
             return None
     return known
 

@@ -22,14 +22,14 @@ class FieldTracker:
 
     Attributes:
         raw: The values with times on the node's own clock.
-        shown: The same values with the clock skew subtracted from the times.
+        skew_corrected: The same values with the clock skew subtracted from the times.
     """
 
-    __slots__ = ("raw", "shown")
+    __slots__ = ("raw", "skew_corrected")
 
     def __init__(self) -> None:
         self.raw = NEW_NODE
-        self.shown = list(NEW_NODE)
+        self.skew_corrected = list(NEW_NODE)
 
     def changes(self, raw: tuple[Value, ...], ahead_us: Micros) -> tuple[FieldChange, ...]:
         """Return the changes since the last call. `raw` comes from `read_fields`; `ahead_us` is the clock skew."""
@@ -39,9 +39,9 @@ class FieldTracker:
         changes = []
         for index, (before, after) in enumerate(zip(previous, raw, strict=True)):
             if before != after:
-                shown = after - ahead_us if TIMES[index] and isinstance(after, int) else after
-                changes.append(FieldChange(FIELDS[index], self.shown[index], shown))
-                self.shown[index] = shown
+                skew_corrected = after - ahead_us if TIMES[index] and isinstance(after, int) else after
+                changes.append(FieldChange(FIELDS[index], self.skew_corrected[index], skew_corrected))
+                self.skew_corrected[index] = skew_corrected
         self.raw = raw
         return tuple(changes)
 

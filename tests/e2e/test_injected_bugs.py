@@ -90,8 +90,8 @@ def test_leader_without_quorum_checks_breaks_linearizability() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name, mistake in INJECTED_BUGS.items() if mistake.shown_by])
+@pytest.mark.parametrize("name", [name for name, mistake in INJECTED_BUGS.items() if mistake.trigger_commands])
 def test_documented_script_fails_only_with_its_injected_bug(name: str) -> None:
-    script = "".join(f"at {1 + place} {line}\n" for place, line in enumerate(INJECTED_BUGS[name].shown_by))
+    script = "".join(f"at {1 + place} {line}\n" for place, line in enumerate(INJECTED_BUGS[name].trigger_commands))
     assert headless(script, name, length="10s").code == VIOLATION
     assert headless(script, length="10s").code == GOOD

@@ -17,7 +17,7 @@ def format_bug_list(live: bool) -> str:
     """Format each bug with its effect. With `live`, add how to trigger it; the simulator needs no such steps."""
     lines = []
     for name, bug in sorted(INJECTED_BUGS.items()):
-        trigger = ", then ".join(bug.shown_by) or f"faultline sim --break {name}"
+        trigger = ", then ".join(bug.trigger_commands) or f"faultline sim --break {name}"
         lines += [
             name,
             *wrap_words(bug.does, 80, first="  ", rest="  "),

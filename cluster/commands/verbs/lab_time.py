@@ -109,7 +109,7 @@ VERBS = (
     ),
     Verb(
         verb="thaw",
-        shown_as="resume",
+        display_name="resume",
         aliases=("unfreeze", "unpause", "sigcont"),
         read=_resume,
         usage="resume [T]",

@@ -45,7 +45,7 @@ class Disk(NodeCommand, frozen=True, kw_only=True):
         delay = f" {write_duration(self.delay_us)}" if self.delay_us else ""
         return f"disk {self.targets_text} {self.mode}{delay}{duration_suffix(self.for_us)}"
 
-    def diskless(self) -> tuple[NodeId, ...]:
+    def nodes_with_failed_disk(self) -> tuple[NodeId, ...]:
         return self.targets if self.mode in ("hang", "fail") else ()
 
 

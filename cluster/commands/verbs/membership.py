@@ -145,7 +145,7 @@ VERBS = (
     ),
     Verb(
         verb="rumour",
-        shown_as="rumor",
+        display_name="rumor",
         read=_rumour,
         usage="rumor [TEXT]",
         group="protocol",

@@ -71,7 +71,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
                 raise UsageError(f"{node} is on more than one side of the partition")
         return msgspec.structs.replace(self, sides=sides)
 
-    def touched(self, roster: Roster) -> tuple[NodeId, ...]:
+    def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return tuple(node for side in self.sides for node in side)
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
@@ -86,7 +86,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
         )
 
     @property
-    def cuts(self) -> bool:
+    def blocks_links(self) -> bool:
         return True
 
 
@@ -107,7 +107,7 @@ class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
         blocked_links_of_shape(self.shape, roster.nodes)
         return self
 
-    def touched(self, roster: Roster) -> tuple[NodeId, ...]:
+    def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return roster.nodes
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
@@ -116,7 +116,7 @@ class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
         )
 
     @property
-    def cuts(self) -> bool:
+    def blocks_links(self) -> bool:
         return True
 
 
@@ -132,7 +132,7 @@ class Isolate(NodeCommand, frozen=True, kw_only=True):
         return _links_touching(self.targets, roster.nodes)
 
     @property
-    def cuts(self) -> bool:
+    def blocks_links(self) -> bool:
         return True
 
 
@@ -153,7 +153,7 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
             self, links=Links(resolve(links.source, roster, named), resolve(links.target, roster, named))
         )
 
-    def touched(self, roster: Roster) -> tuple[NodeId, ...]:
+    def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return tuple(dict.fromkeys((*self.links.source, *self.links.target)))
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
@@ -192,7 +192,7 @@ class RandomLinkFault(LinkCommand, frozen=True, kw_only=True):
         return f"{self.verb} {self.links_text} {write_percent(self.chance)}{duration_suffix(self.for_us)}"
 
     @property
-    def cuts(self) -> bool:
+    def blocks_links(self) -> bool:
         return self.verb == "loss" and self.chance >= 1.0
 
 
@@ -313,7 +313,7 @@ def _throttle(line: Line) -> Throttle:
 VERBS = (
     Verb(
         verb="cut",
-        shown_as="partition",
+        display_name="partition",
         aliases=("split",),
         read=_cut,
         group="network",
@@ -337,7 +337,7 @@ VERBS = (
     ),
     Verb(
         verb="slow",
-        shown_as="latency",
+        display_name="latency",
         aliases=("delay",),
         read=_slow,
         group="network",

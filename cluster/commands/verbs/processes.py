@@ -16,7 +16,7 @@ class Pause(NodeCommand, frozen=True, kw_only=True):
     def canonical(self) -> str:
         return f"pause {self.targets_text}{duration_suffix(self.for_us)}"
 
-    def silenced(self) -> tuple[NodeId, ...]:
+    def stopped_nodes(self) -> tuple[NodeId, ...]:
         return self.targets
 
 
@@ -28,7 +28,7 @@ class Crash(NodeCommand, frozen=True, kw_only=True):
     def canonical(self) -> str:
         return f"crash {self.targets_text}{duration_suffix(self.for_us)}"
 
-    def silenced(self) -> tuple[NodeId, ...]:
+    def stopped_nodes(self) -> tuple[NodeId, ...]:
         return self.targets
 
 

@@ -123,9 +123,9 @@ class ScriptResults:
 class ScriptTracker:
     """Matches the responses of a live lab to the script lines that the client `client_name` has submitted."""
 
-    def __init__(self, lines: Sequence[ScriptLine] = (), seat: str = "") -> None:
+    def __init__(self, lines: Sequence[ScriptLine] = (), client_name: str = "") -> None:
         self.lines = lines
-        self.client_name = seat
+        self.client_name = client_name
         self.results = ScriptResults(lines)
         self._pending: dict[int, int] = {}  # request -> line index
         self._repetitions: dict[str, int] = {}  # client name of a repetition -> line index

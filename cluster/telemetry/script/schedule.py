@@ -11,7 +11,7 @@ from cluster.core.types import SECOND, Micros
 
 RUN_MIN_US: Micros = 10 * SECOND
 # Time for the last line to take effect.
-AFTERMATH_US: Micros = 3 * SECOND
+SETTLE_TIME_US: Micros = 3 * SECOND
 
 
 def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
@@ -20,7 +20,7 @@ def default_run_length_us(lines: Iterable[ScriptLine]) -> Micros:
         first_result_due_us(line) + (line.command.for_us if isinstance(line.command, model.Every) else 0)
         for line in lines
     ]
-    return max(RUN_MIN_US, max(ends_us, default=0) + AFTERMATH_US)
+    return max(RUN_MIN_US, max(ends_us, default=0) + SETTLE_TIME_US)
 
 
 def first_result_due_us(line: ScriptLine) -> Micros:

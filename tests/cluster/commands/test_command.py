@@ -136,7 +136,7 @@ def test_fifty_nodes() -> None:
     cut = parse("cut leader | rest").resolved(FIFTY)
     assert len(cut.links_touched(FIFTY)) == 2 * 49
     assert len(parse("isolate all").resolved(FIFTY).links_touched(FIFTY)) == 50 * 49
-    assert cut.touched(FIFTY)[0] == "n3"
+    assert cut.affected_nodes(FIFTY)[0] == "n3"
 
 
 @pytest.mark.parametrize("kind", COMMANDS, ids=lambda kind: kind.__name__)
@@ -150,7 +150,7 @@ def test_resolved_command_is_independent_of_the_roster(kind: type, data: st.Data
         return
     later = Roster(nodes=FIFTY.nodes, voters=FIFTY.voters, leader=None, down=FIFTY.nodes)
     assert once.resolved(later) == once
-    assert set(once.touched(later)) <= set(FIFTY.nodes)
+    assert set(once.affected_nodes(later)) <= set(FIFTY.nodes)
     assert all(source != target for source, target in once.links_touched(later))
 
 
@@ -165,7 +165,7 @@ def test_only_total_loss_counts_as_a_partition() -> None:
         "slow n1 1h",
         "pause n1",
     ]
-    assert [parse(text).cuts for text in texts] == [True, True, True, True, False, False, False, False]
+    assert [parse(text).blocks_links for text in texts] == [True, True, True, True, False, False, False, False]
 
 
 def test_every_fault_lists_its_nodes() -> None:
@@ -184,4 +184,4 @@ def test_every_fault_lists_its_nodes() -> None:
     ):
         command = parse(text)
         assert isinstance(command, model.Fault)
-        assert "n1" in command.touched(FIVE)
+        assert "n1" in command.affected_nodes(FIVE)

@@ -26,7 +26,7 @@ def test_allocations_do_not_overlap() -> None:
 
 def test_block_is_locked_by_its_first_port_which_no_node_gets() -> None:
     allocated = ports.allocate(3)
-    guard = (allocated.ports[0] - ports._LOWEST) // ports._PORTS_PER_BLOCK * ports._PORTS_PER_BLOCK + ports._LOWEST
+    guard = (allocated.ports[0] - ports._PORT_MIN) // ports._PORTS_PER_BLOCK * ports._PORTS_PER_BLOCK + ports._PORT_MIN
     assert guard not in allocated.ports
     assert ports._lock_block(guard) is None
     allocated.close()

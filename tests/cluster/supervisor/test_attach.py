@@ -266,7 +266,7 @@ async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() 
     told = len(party.sent)
 
     def pass_on(body: bytes) -> None:
-        room.seats.forward_turns(turns := TraceBatch("n1", body), CONTROL.encode(turns))
+        room.seats.forward_trace_batch(turns := TraceBatch("n1", body), CONTROL.encode(turns))
 
     pass_on(b"a")
     pass_on(b"b")

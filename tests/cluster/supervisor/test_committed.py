@@ -15,19 +15,19 @@ def report_commit(committed: CommittedProgress, term: int, index: int) -> None:
 
 def test_next_lab_reads_the_newest_entry(tmp_path: Path) -> None:
     first = CommittedProgress(tmp_path)
-    assert first.before == CommittedEntry()
+    assert first.previous == CommittedEntry()
     for term, index in ((1, 50), (2, 40), (1, 60)):  # a deposed leader's last report arrives late
         report_commit(first, term, index)
-    assert CommittedProgress(tmp_path).before == CommittedEntry(2, 40)
+    assert CommittedProgress(tmp_path).previous == CommittedEntry(2, 40)
 
 
 def test_stored_entry_is_kept_until_a_new_commit_replaces_it(tmp_path: Path) -> None:
     report_commit(CommittedProgress(tmp_path), 1, 250)
     second = CommittedProgress(tmp_path)
     second.save()
-    assert CommittedProgress(tmp_path).before == CommittedEntry(1, 250)
+    assert CommittedProgress(tmp_path).previous == CommittedEntry(1, 250)
     report_commit(second, 1, 3)
-    assert CommittedProgress(tmp_path).before == CommittedEntry(1, 3)
+    assert CommittedProgress(tmp_path).previous == CommittedEntry(1, 3)
 
 
 def test_forget_clears_the_stored_entry(tmp_path: Path) -> None:
@@ -35,7 +35,7 @@ def test_forget_clears_the_stored_entry(tmp_path: Path) -> None:
     report_commit(committed, 1, 250)
     committed.forget()
     committed.save()
-    assert CommittedProgress(tmp_path).before == CommittedEntry()
+    assert CommittedProgress(tmp_path).previous == CommittedEntry()
 
 
 def test_damaged_file_reads_as_empty(tmp_path: Path) -> None:
@@ -43,4 +43,4 @@ def test_damaged_file_reads_as_empty(tmp_path: Path) -> None:
     (path,) = tmp_path.iterdir()
     for content in (b"", b"\xff", b"[]", b'{"term": "x"}'):
         path.write_bytes(content)
-        assert CommittedProgress(tmp_path).before == CommittedEntry()
+        assert CommittedProgress(tmp_path).previous == CommittedEntry()

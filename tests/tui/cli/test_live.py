@@ -87,7 +87,7 @@ def test_question_mark_lists_the_injectable_bugs(command: str, capsys: pytest.Ca
     assert any("to trigger: disk all hang, then crash all, then heal" in line for line in lines) == (command == "live")
 
 
-@pytest.mark.parametrize("line", [line for mistake in INJECTED_BUGS.values() for line in mistake.shown_by])
+@pytest.mark.parametrize("line", [line for mistake in INJECTED_BUGS.values() for line in mistake.trigger_commands])
 def test_bug_triggers_are_valid_commands(line: str) -> None:
     parse(line)
 
