@@ -96,7 +96,7 @@ def _observed_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
     with_fields = [" ".join([kind, *fields[:kept]]) for kept in range(len(fields), 0, -1)]
     values = [field.partition("=")[2] for field in fields]
     with_values = [" ".join([kind, *values])] if values else []
-    shortened = [f"{kind[:kept]}…" for kept in range(len(kind) - 2, 1, -1)]
+    shortened = [f"{kind[:kept]}…{kind[-2:]}" for kept in range(len(kind) - 4, 0, -1)]  # keeps the "ok" of a response
     return *with_fields, *with_values, kind, *shortened
 
 

@@ -1,0 +1,97 @@
+"""Builds the events of a lab of three user-supplied nodes, as the supervisor and the router would report them."""
+
+from __future__ import annotations
+
+import json
+
+from msgspec.structs import replace
+
+from cluster.causes.own.run import ObservedRun
+from cluster.core.types import MS
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.telemetry import events as e
+from cluster.telemetry import traffic
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.traffic import DELIVERED, DROPPED, MessageRecord
+from cluster.telemetry.view import EMPTY
+
+NODES = ("n0", "n1", "n2")
+ZERO_US = 1_000_000_000
+
+
+class SampleLab:
+    """Each method appends events, one millisecond after the previous ones."""
+
+    def __init__(self, nodes=NODES):
+        self.now_us = ZERO_US
+        self.records = {}
+        opened = e.LabOpened(ZERO_US, "run", 7, nodes, nodes, "", 2, 8.0, "akka", 1, 1, 1, 1, 0.0, "1", ())
+        self.events = [replace(opened, kind=traffic.OWN, workload="broadcast", program="./node", log_dir="/logs")]
+        self.events += [e.ProcessChanged(self.tick(), node, "up", 4000, 1, "started") for node in nodes]
+        self.events.append(traffic.PhaseChanged(self.tick(), traffic.RUNNING))
+
+    def tick(self, by_us=MS):
+        self.now_us += by_us
+        return self.now_us
+
+    def add(self, event):
+        self.events.append(event)
+        return event
+
+    @property
+    def view(self):
+        return fold_all(EMPTY, self.events)
+
+    def run(self):
+        run = ObservedRun(self.events[0], over=True)
+        for event in self.events[1:]:
+            run.add_event(event)
+        run.settle(self.now_us)
+        return run
+
+    def send(self, sender, dest, body, state=DELIVERED, cause=0, **fields):
+        """Log a message, and return its ID."""
+        number = len(self.records) + 1
+        at_us = self.tick()
+        text = json.dumps(body)
+        kind = "input" if cause else "client" if sender.startswith("c") else "timer"
+        record = MessageRecord(number, at_us, sender, sender, dest, body["type"], text, len(text), state, at_us)
+        self._log(replace(record, **{"cause": cause, "cause_kind": kind, **fields}))
+        return number
+
+    def change(self, number, state, **fields):
+        """Log an operator's change to a held message."""
+        return self._log(replace(self.records[number], state=state, changed_us=self.tick(), is_manual=True, **fields))
+
+    def _log(self, record):
+        self.records[record.id] = record
+        return self.add(traffic.MessagesLogged(self.now_us, (record,)))
+
+    def stderr(self, node, text):
+        return self.add(traffic.StderrLogged(self.tick(), (traffic.StderrLine(self.now_us, node, text),)))
+
+    def partition(self):
+        """Partition n0 from the other nodes, as fault 1."""
+        self.add(e.FaultBegan(self.tick(), 1, "cut", "cut n0 | n1,n2", "", ("n0",), 0, "me"))
+        pairs = [pair for peer in NODES[1:] for pair in (("n0", peer), (peer, "n0"))]
+        links = tuple(LinkFault(source=source, target=target, cut=True) for source, target in pairs)
+        self.add(e.PlanChanged(self.now_us, FaultPlan(links=links), (("n1", "n2"), ("n0",))))
+
+    def elect(self, node, term):
+        self.add(e.RoleTaken(node, self.now_us, "leader", term, node, "sent append_entries to 2 nodes"))
+
+
+def lost_broadcast():
+    """n0 gossips 170 (m2), and then 17 (m4), which a partition drops. The checker reports the loss."""
+    lab = SampleLab()
+    request = lab.send("c1", "n0", {"type": "broadcast", "message": 170, "msg_id": 17})
+    lab.send("n0", "n1", {"type": "gossip", "values": [170]}, cause=request)
+    lab.partition()
+    request = lab.send("c1", "n0", {"type": "broadcast", "message": 17, "msg_id": 18})
+    lab.stderr("n0", "spreading 17")
+    lab.send("n0", "n1", {"type": "gossip", "values": [17]}, DROPPED, request, reason="partition", fault=1)
+    lab.send("n0", "c1", {"type": "broadcast_ok", "in_reply_to": 18}, cause=request, cause_kind="request")
+    lab.add(e.LightChanged(lab.tick(), "broadcast", "violated", "lost: [17]", 2))
+    lab.add(traffic.RunChecked(lab.tick(), witness=("n1 never read 17",)))
+    lab.add(traffic.PhaseChanged(lab.tick(), traffic.FINISHED))
+    return lab
