@@ -15,6 +15,7 @@ RETRY_INTERVAL_S = 0.5
 node = Node()
 values: set[int] = set()
 unacked: dict[str, set[int]] = {}  # by neighbor
+unacked_at_last_retry: dict[str, set[int]] = {}
 
 
 def on_topology(request: Message) -> None:
@@ -52,10 +53,12 @@ def send_gossip(neighbor: str, batch: set[int]) -> None:
 
 
 def retry() -> None:
+    """Resend the values that have been unacknowledged for a whole interval."""
     for neighbor, pending in unacked.items():
-        if pending:
-            node.log(f"resending {len(pending)} values to {neighbor}")
-            send_gossip(neighbor, set(pending))
+        if overdue := pending & unacked_at_last_retry.get(neighbor, set()):
+            node.log(f"resending {len(overdue)} values to {neighbor}")
+            send_gossip(neighbor, overdue)
+        unacked_at_last_retry[neighbor] = set(pending)
 
 
 if __name__ == "__main__":
