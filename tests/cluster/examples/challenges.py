@@ -70,7 +70,7 @@ CHALLENGES = {
     "3e-efficient-broadcast": Challenge(
         _EFFICIENT_BROADCAST,
         "hub_broadcast.py",
-        Bug('if peer != request["src"]:', 'if request["src"] not in send_at:', "broadcast"),
+        Bug("values = set()", "values = {-1}", "broadcast"),
     ),
     "4-grow-only-counter": Challenge(
         "-w g-counter --node-count 3 --rate 100 --time-limit 20 --nemesis partition",

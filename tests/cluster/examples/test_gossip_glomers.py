@@ -9,7 +9,10 @@ from tests.cluster.examples.challenges import CHALLENGES, install_node
 pytestmark = pytest.mark.processes
 
 QUICK = ("1-echo", "5c-efficient-kafka")
-NAMES = [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in CHALLENGES]
+
+
+def mark_slow(names):
+    return [name if name in QUICK else pytest.param(name, marks=pytest.mark.slow) for name in sorted(names)]
 
 
 def shorten(options):
@@ -21,14 +24,14 @@ def shorten(options):
     return f"{options} {rate} --time-limit 1"
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", mark_slow(CHALLENGES.keys() - {"3e-efficient-broadcast"}))  # 3e repeats 3d
 def test_correct_solution_passes(name, own, tmp_path):
     challenge = CHALLENGES[name]
     report = own(install_node(tmp_path, challenge.solution), shorten(challenge.options))
     assert report["verdict"] == "pass", report["reason"]
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", mark_slow(CHALLENGES))
 def test_incorrect_solution_fails(name, own, tmp_path):
     challenge = CHALLENGES[name]
     report = own(install_node(tmp_path, challenge.solution, challenge.bug), shorten(challenge.options))

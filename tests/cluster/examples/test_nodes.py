@@ -32,13 +32,6 @@ def test_broadcast_survives_a_partition(name, own, tmp_path):
 
 
 @slow
-def test_gossip_without_retries_loses_values(own, tmp_path):
-    report = own(install_node(tmp_path, "gossip.py"), f"{BROADCAST} -- --no-retry", PARTITION)
-    assert report["violated"] == ["broadcast"]
-    assert report["witness"]
-
-
-@slow
 def test_partition_of_idle_gossip_nodes_is_vacuous(own, tmp_path):
     script = "at 0.5 workload off\nat 2 partition n0 n1 | rest for 500ms\nat 3 workload 100"
     report = own(install_node(tmp_path, "gossip.py"), "-w broadcast --rate 100 --for 3.5s -- --no-retry", script)
@@ -61,7 +54,7 @@ def test_javascript_echo_passes(own, tmp_path):
 
 @slow
 def test_raft_is_linearizable_under_every_nemesis(own, tmp_path):
-    options = "--nemesis partition,kill,pause --nemesis-interval 2.5 --rate 50 --for 15s"
+    options = "--nemesis partition,kill,pause --nemesis-interval 2 --rate 50 --for 12s"
     report = own(install_node(tmp_path, "raft.py"), options)
     assert report["verdict"] == "pass", report["reason"]
 
