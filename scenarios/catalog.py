@@ -18,7 +18,6 @@ Invariants:
 from __future__ import annotations
 
 import importlib
-import os
 import random
 import shlex
 from collections.abc import Iterable, Iterator
@@ -42,7 +41,7 @@ from scenarios.packs.discovery import SPEC_FILE as SPEC_FILE
 from scenarios.packs.discovery import find_incidents, incident_directory, looks_like_path
 from scenarios.packs.importer import module_file
 from scenarios.packs.locations import display_path
-from scenarios.packs.registry import REGISTRY
+from scenarios.packs.registry import REGISTRY, missing_directory_errors
 from scenarios.records import OracleResult, Records, RunParams
 from scenarios.spec.model import CUSTOM_FAMILY, IncidentSpec, OriginalReport, parse_spec, resolve_settings
 from scenarios.spec.parts import suggest_slug
@@ -153,7 +152,8 @@ def find_entry(slug: str) -> CatalogEntry:
         if slug in packs:
             return packs[slug]
         suggestion = did_you_mean(slug, [*rows_by_slug, *packs])
-        raise UnknownIncident(f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)")
+        message = f"unknown incident {slug!r}{suggestion} (run `faultline incidents` for a list)"
+        raise UnknownIncident("; ".join([message, *missing_directory_errors(REGISTRY.search_path())]))
     return _entry(
         rows_by_slug[slug], _read_files(file for file in _spec_files() if file.parent.name == _directory_name(slug))
     )
@@ -372,11 +372,10 @@ def _slug_error(entry: CatalogEntry, taken: dict[str, Path]) -> str:
 
 def scan_packs() -> tuple[tuple[CatalogEntry, ...], tuple[str, ...]]:
     """Read the specs of the named and configured packs. Return the entries by family, and the remaining errors."""
-    errors = []
+    roots = REGISTRY.search_path()
+    errors = [f"{error} (see `faultline config`)" for error in missing_directory_errors(roots)]
     directories = list(REGISTRY.named.values())
-    for root in REGISTRY.search_path():
-        if not os.path.isdir(root):
-            errors.append(f"{root}: the configured pack directory does not exist (see `faultline config`)")
+    for root in roots:
         directories += [found for found in find_incidents(root) if builtin_slug(found) is None]
     taken: dict[str, Path] = {}
     entries = []

@@ -201,4 +201,9 @@ def _validated(result: object) -> OracleResult:
         for field in ("coverage", "fixed", "finished")
         if isinstance(value := getattr(result, field), dict)
     }
+    violations: object = result.violations  # pack code is not type-checked
+    for i, violation in enumerate(violations if isinstance(violations, list | tuple) else ()):
+        for field in ("records", "subjects"):
+            if isinstance(getattr(violation, field, None), str):
+                raise TypeError(f"violations[{i}].{field}: expected a tuple, not str; write (value,) for one item")
     return msgspec.convert(msgspec.to_builtins(msgspec.structs.replace(result, **conditions)), OracleResult)

@@ -10,6 +10,7 @@ Invariants:
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
@@ -32,6 +33,11 @@ class Registry:
         """Forget the named packs, and use a new search path."""
         self.search_path = search_path
         self.named = {}
+
+
+def missing_directory_errors(directories: Sequence[Path]) -> list[str]:
+    """Return an error for each configured pack directory that does not exist."""
+    return [f"{path}: the configured pack directory does not exist" for path in directories if not os.path.isdir(path)]
 
 
 REGISTRY = Registry()

@@ -135,8 +135,14 @@ class Outcome(msgspec.Struct, frozen=True):
         return by_label(self.slug, self.coverage)
 
     def problems(self) -> tuple[str, ...]:
-        """Return messages for the run's error, a failure to store the verdict, and unexpected exits."""
-        return (*filter(None, [self.error, self.write_error]), *(exit.description for exit in self.unexpected_exits))
+        """Return messages for the run's error, a failure to store the verdict, and unexpected exits.
+
+        The crash that ended the run is listed only as its error, which starts with the name of the process.
+        """
+        exits = self.unexpected_exits
+        if exits and exits[0].by_itself and self.error.startswith(f"{exits[0].process} "):
+            exits = exits[1:]
+        return (*filter(None, [self.error, self.write_error]), *(exit.description for exit in exits))
 
     def format_manual_actions(self) -> tuple[str, ...]:
         """Return the manual actions for display, with repeats collapsed into a count."""

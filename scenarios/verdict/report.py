@@ -232,7 +232,11 @@ def format_spec(spec: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
     info = spec.scenario
     facts = filter(None, (info.family, info.mechanism, f"time limit {info.duration_s:g} s"))
-    lines = [f"{format_incident_number(info.n)} {info.title}", f"   {' · '.join(facts)}"]
+    if info.n:
+        heading = f"{format_incident_number(info.n)} {info.title}"
+    else:  # an incident of a pack has no number
+        heading = info.slug if info.title == info.slug else f"{info.slug}: {info.title}"
+    lines = [heading, f"   {' · '.join(facts)}"]
     if info.summary:
         lines += ["", _paragraph(info.summary)]
     if report := _format_report(spec.report):

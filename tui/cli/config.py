@@ -7,6 +7,8 @@ import click
 from tui.cli.exits import GOOD, USAGE, print_error
 from tui.cli.launcher_name import with_launcher_name
 
+_VALUE_WIDTH_MIN = 16
+
 EPILOG = """\b
 Settings in config.toml, with their defaults:
   theme = "auto"       # match the terminal; press T to list themes
@@ -29,15 +31,19 @@ def command() -> int:
     """Print the dashboard settings and the source of each value."""
     import os
 
-    from tui.cli.user_paths import config_file, state_home
+    from scenarios.packs.registry import missing_directory_errors
+    from tui.cli.user_paths import config_file, pack_directories, state_home
     from tui.shell.config import load_config
 
     file = config_file()
     config = load_config({}, os.environ, file, state_home())
+    width = max(_VALUE_WIDTH_MIN, *(len(value.text) for value in config.values.values()))
     for name, value in config.values.items():
-        click.echo(f"{name:<10} {value.text or 'none':<16} {value.source}")
+        click.echo(f"{name:<10} {value.text or 'none':<{width}} {value.source}")
     if file is not None and not file.exists():
         click.echo(with_launcher_name(f"{file} does not exist\nsee `faultline config --help` for its format"))
+    for error in missing_directory_errors(pack_directories()):
+        print_error(f"warning: {error}", GOOD)
     for warning in config.warnings:
         print_error(warning, USAGE)
     return USAGE if config.warnings else GOOD

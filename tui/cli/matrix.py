@@ -56,10 +56,12 @@ def command(
     seed. For some incidents, it also runs all value combinations of two related settings.
     """
     from scenarios.catalog import load_incident
+    from scenarios.drill.log import SERVED_MIN
     from scenarios.records.outcome import variant_name
     from scenarios.run.external_servers import why_unusable
     from scenarios.run.runner import RunOptions, choose_seed
     from scenarios.spec.model import resolve_settings
+    from scenarios.verdict.drill_warnings import served_warning
     from scenarios.verdict.matrix import build_row, build_table, format_matrix, name_of_run, plan_runs
 
     incident = load_incident(slug)
@@ -91,6 +93,8 @@ def command(
     elif save:
         effects = _measure_mitigations(spec, rows, RunOptions("broken", (), seed, scale, urls), run_incident)
         document["effects"] = effects
+        if not effects.minimal_fix and (warning := served_warning(spec.drill, rows[-1].outcome, SERVED_MIN)):
+            print_progress(f"{slug}: warning: {warning}")
         saved = _minimal_fix_text(effects, _save_effects(effects, incident.pack))
     print_result(
         document,

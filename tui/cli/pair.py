@@ -71,6 +71,8 @@ def command(
             lesson = ["", f"Root cause: {drill.right.rstrip('.')}.", *filter(None, [" ".join(drill.lesson.split())])]
         return "\n".join([wrap_report(format_pair(pair)), *compared, *map(wrap_report, lesson)])
 
+    if incident.pack is not None:
+        _warn_about_drill(incident.spec, pair.broken, pair.fixed)
     if not pair.as_expected and (warning := overload_warning(scale, incident.spec.scenario.core_share)):
         print_progress(f"{slug}: {warning}")
     print_result(
@@ -84,6 +86,24 @@ def command(
     if as_json:
         report_unexpected_exits(outcomes)
     return pair_exit_code(pair)
+
+
+def _warn_about_drill(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> None:
+    """Print the mistakes in the spec's `[drill]` table that the records of the two runs reveal."""
+    from scenarios.drill.log import SERVED_MIN
+    from scenarios.verdict.drill_warnings import served_warning, unmatched_source_warnings
+
+    if "ERROR" in (broken.verdict, fixed.verdict):
+        return
+    try:
+        warnings = [
+            *unmatched_source_warnings(spec.drill, (broken, fixed)),
+            served_warning(spec.drill, fixed, SERVED_MIN),
+        ]
+    except FaultlineError:  # a run directory has been removed
+        return
+    for warning in filter(None, warnings):
+        print_progress(f"{spec.slug}: warning: {warning}")
 
 
 def _differences(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:

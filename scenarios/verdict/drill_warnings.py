@@ -1,0 +1,71 @@
+"""Finds mistakes in a pack's `[drill]` table that only the records of real runs reveal.
+
+Validation cannot know which kinds of record the processes write, or how much work the fixed variant completes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from cluster.commands.words import did_you_mean
+from scenarios.records import Records
+from scenarios.records.outcome import Outcome
+from scenarios.spec.alerts import parse_conditioned_source
+from scenarios.spec.drill import DrillSpec
+from scenarios.spec.view import KIND_FIELD_BY_FOLDER, Source, kind_of
+from scenarios.verdict.metrics import evaluate_metric, expression_sources
+
+
+def unmatched_source_warnings(drill: DrillSpec, outcomes: Iterable[Outcome]) -> Iterator[str]:
+    """Yield a warning for each record source of the drill that matches no record in any of the runs."""
+    recorded: set[str] = set()
+    for outcome in outcomes:
+        recorded.update(_recorded_sources(Records(Path(outcome.run_dir))))
+    for key, source in dict.fromkeys(_sources_by_key(drill)):
+        text = f"{source.folder}/{source.name}:{source.kind}" if source.name else f"{source.folder}:{source.kind}"
+        if text not in recorded:
+            yield f"{key}: no record in either run matches {text!r}{did_you_mean(text, sorted(recorded))}"
+
+
+def served_warning(drill: DrillSpec, fixed: Outcome, share_min: float) -> str:
+    """Return a warning if the fixed run completed less than `share_min` of the work in `[drill.served]`, or ""."""
+    if drill.served is None or fixed.verdict != "PASS":
+        return ""
+    measured = evaluate_metric(drill.served.expression, Records(Path(fixed.run_dir)))
+    if round(measured / drill.served.fixed, 3) >= share_min:
+        return ""
+    return (
+        f"drill.served: the fixed run measured {measured:g}, less than {share_min:.0%} of `fixed` "
+        f"({drill.served.fixed:g}), so it does not count as a fix; set `fixed` to the measured value"
+    )
+
+
+def _recorded_sources(records: Records) -> Iterator[str]:
+    """Yield both sources that select each record: with and without the name of its process."""
+    for folder in KIND_FIELD_BY_FOLDER:
+        for process in records.processes_with_records(folder):
+            for kind in {kind_of(folder, line.data) for line in records.process_records(folder, process)}:
+                yield f"{folder}/{process}:{kind}"
+                yield f"{folder}:{kind}"
+
+
+def _sources_by_key(drill: DrillSpec) -> Iterator[tuple[str, Source]]:
+    """Yield each record source of the drill, after the spec key that has it."""
+    expressions = {f"drill.alert[{i}]": alert.expression for i, alert in enumerate(drill.alert_rules)}
+    if drill.served is not None:
+        expressions["drill.served"] = drill.served.expression
+    if drill.service is not None and drill.service.metric is not None:
+        expressions["drill.service.metric"] = drill.service.metric.expression
+    if drill.impact is not None and drill.impact.expression:
+        expressions["drill.impact"] = drill.impact.expression
+    for key, expression in expressions.items():
+        for source in expression_sources(expression):
+            yield key, source
+
+    selections = {f"drill.evidence[{i}]": rule.source for i, rule in enumerate(drill.evidence)}
+    if drill.detail is not None:
+        selections["drill.detail"] = drill.detail.source
+    for key, text in selections.items():
+        if text:
+            yield key, parse_conditioned_source(text).source
