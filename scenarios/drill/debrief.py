@@ -364,6 +364,8 @@ def _describe_part(part: str, drill: SavedDrill, spec: DrillSpec) -> str:
         if score.pins:
             return f"relevant pins: {sum(pin.relevant for pin in score.pins)} of {len(score.pins)}"
         return "relevant log pinned" if score.parts[part] else "no relevant log pinned"
+    if not log.alerts:
+        return "no alert fired"
     if part == ACK_PART:
         return _format_time_and_target("acknowledged", times.acknowledge_s, ack_target_s)
     return "severity and status updates on time"

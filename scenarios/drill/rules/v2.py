@@ -273,6 +273,8 @@ def _evidence_shortfalls(log: DrillLog, pins: Sequence[AssessedPin]) -> Iterator
 
 
 def _ack_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
+    if not log.alerts:  # the console accepts neither an acknowledgement nor communication before the page
+        return
     points = MAX_POINTS[ACK_PART]
     if times.acknowledge_s is None:
         yield Deduction(Reason.NO_ACK, points, "no page was acknowledged", ACK_PART)
@@ -282,7 +284,7 @@ def _ack_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
 
 
 def _communication_shortfalls(log: DrillLog, times: ResponseTimes) -> Iterator[Deduction]:
-    if log.is_basic_script:
+    if log.is_basic_script or not log.alerts:
         return
     targets = target_times(log)
     part = COMMUNICATION_PART

@@ -278,3 +278,9 @@ def test_resolve_that_an_overloaded_host_prevented_is_not_premature() -> None:
     log = build_log("x" * 7 + "....", f"{GOOD}; at 152 resolve")
     overloaded = tuple(replace(batch, host_overloaded=batch.number == 10) for batch in log.batches)
     assert losses(replace(log, batches=overloaded)) == {}
+
+
+def test_no_points_are_lost_for_responses_that_need_a_page_if_no_alert_fired() -> None:
+    log = build_log(FIXED_IN_TIME, f"{FINDINGS}; at 120 mitigate fencing on")
+    assert losses(log).keys() == {Reason.NO_ACK, Reason.NO_SEVERITY, Reason.NO_UPDATE}
+    assert losses(replace(log, alerts=())) == {}
