@@ -39,6 +39,7 @@ ALLOWED = {
         "cluster/processes/exits.py: oom_kill ",
         "cluster/processes/limits.py",
     ),
+    "parses a trainee's free-text answer": ("scenarios/drill/ground_truth.py",),
     "maps the text of released recordings to codes": ("cluster/telemetry/legacy.py",),
     "compares an enumerated value, which is a code although it looks like words": (
         "scenarios/watch/reducer.py: goes on",
