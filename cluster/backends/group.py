@@ -82,7 +82,7 @@ class Group:
     urls: tuple[str, ...]
     # Whether the servers inject faults on the links between them themselves.
     injects_link_faults = False
-    # The addresses on which servers that cannot inject link faults listen for each other. Each one gets a proxy.
+    # The server-to-server addresses, if `injects_link_faults` is false. The runner puts a fault proxy before each.
     peers: tuple[str, ...] = ()
     # Whether the servers keep running while the run is frozen, because their clocks cannot be stopped.
     runs_while_frozen = False

@@ -20,7 +20,7 @@ import msgspec
 
 from cluster.check.initial_values import infer_initial_values
 from cluster.check.linearizations import LinearizationGraph, LinearizationSearch, ReachableStates, may_contribute_to
-from cluster.check.models import UNSEEN, State, quoted_content
+from cluster.check.models import UNOBSERVABLE, State, quoted_content
 from cluster.check.operations import NEVER, Operation
 from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
@@ -111,10 +111,10 @@ def may_have_produced(operation: Operation, values: set[State]) -> bool:
 def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]:
     """Return the candidate initial states of an excerpt whose initial value is unknown.
 
-    They are the values that its operations may have observed initially, and `UNSEEN`, which represents all others.
+    They are the values that its operations may have observed initially, and `UNOBSERVABLE` for all other values.
     """
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
-    return (UNSEEN, *infer_initial_values(operations, is_excerpt=True)[not absent :])
+    return (UNOBSERVABLE, *infer_initial_values(operations, is_excerpt=True)[not absent :])
 
 
 class BudgetedChecker:
@@ -164,8 +164,8 @@ class BudgetedChecker:
             )
         except SearchLimitExceeded:
             return [], []
-        return [value for value in traversal.states if value != UNSEEN], [
-            value for value in traversal.last if value != UNSEEN
+        return [value for value in traversal.states if value != UNOBSERVABLE], [
+            value for value in traversal.last if value != UNOBSERVABLE
         ]
 
     def _search_linearization(self, graph: LinearizationGraph, initial_values: Sequence[State]) -> bool | None:

@@ -56,10 +56,10 @@ class KeyViolation(msgspec.Struct, frozen=True):
     """A non-linearizable prefix of one key's history.
 
     Attributes:
-        place: The position at which the prefix ends.
+        place: The position (record index in the history) at which the prefix ends.
         operation: The operation that completed at that position.
-        grows: Whether the key has appends.
-        starts: The initial values that were tried.
+        grows: Whether the key has append operations, so that its value grows instead of being replaced.
+        starts: The candidate initial values of the key. The prefix is non-linearizable from each of them.
     """
 
     key: str
@@ -179,7 +179,7 @@ class KeyChecker:
         is_linearizable = search.advance(steps)
         self.steps += search.steps - before
         if is_linearizable is None:
-            self._try_excerpt_when_stuck(search.stuck)
+            self._try_excerpt_when_stuck(search.blocked_position)
             return
         self._search = None
         if is_linearizable:
@@ -193,7 +193,7 @@ class KeyChecker:
             self.state = OK
         elif not self._untried_initial_values:
             self.state = VIOLATED
-            self.position = self._find_first_violation(search.stuck)
+            self.position = self._find_first_violation(search.blocked_position)
         self._graph = None if self.state else graph
 
     def _try_excerpt_when_stuck(self, stuck: int) -> None:
@@ -275,14 +275,14 @@ def _is_prefix_linearizable(
 
 
 def check_history(
-    operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, tell: Progress | None = None
+    operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, on_progress: Progress | None = None
 ) -> HistoryResult:
     """Check every key of a history for linearizability.
 
     Args:
         steps_max: The search steps allowed beyond those of an easy search.
         initial: The initial value of every key as EDN text, None for absent, or `UNSTATED`.
-        tell: A callback that periodically receives the progress.
+        on_progress: A callback that periodically receives the progress.
 
     Raises:
         Malformed: A value does not fit the model, or is spelled in two ways.
@@ -293,7 +293,7 @@ def check_history(
         for key, key_operations in operations.by_key.items()
     ]
     spent = _run_round_robin(
-        key_checks, steps_max, lambda: any(key_check.state == VIOLATED for key_check in key_checks), tell
+        key_checks, steps_max, lambda: any(key_check.state == VIOLATED for key_check in key_checks), on_progress
     )
     for key_check in key_checks:
         if key_check.inconclusive_reason and key_check.state == VIOLATED:

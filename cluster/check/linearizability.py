@@ -131,7 +131,7 @@ class KeyHistory:
 
     def is_equivalent(self, other: KeyHistory) -> bool:
         """Return whether this key and `other` accept the same future records. Both must have had the same input."""
-        return not (self.in_burst or other.in_burst) and self.configurations.same_as(other.configurations)
+        return not (self.in_burst or other.in_burst) and self.configurations.is_equivalent(other.configurations)
 
     def advance(self, now: Micros, final: bool = False) -> Violation | None:
         """Check the buffered records that no pending read blocks. With `final`, pending reads are treated as lost."""

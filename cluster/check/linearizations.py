@@ -15,7 +15,7 @@ operation `first` completed. An indeterminate operation may take effect at any t
 
 Three reductions keep the graph small:
 - A read is linearized as soon as the state matches, because it changes nothing.
-- All states that no remaining operation can observe are merged into one placeholder, `models.UNSEEN`.
+- All states that no remaining operation can observe are merged into one placeholder, `models.UNOBSERVABLE`.
 - A mutation that is never observed is linearized just before the next write, without branching.
 """
 
@@ -25,7 +25,15 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cluster.check.models import UNSEEN, Impossible, State, find_last_observations, may_become, quoted_content, step
+from cluster.check.models import (
+    UNOBSERVABLE,
+    Impossible,
+    State,
+    find_last_observations,
+    may_become,
+    quoted_content,
+    step,
+)
 from cluster.check.operations import NEVER, Operation
 from cluster.check.search import Search, SearchLimitExceeded
 
@@ -37,7 +45,7 @@ OVERLAPS_MAX = 12_000_000
 # Limit on the upcoming observations examined before each step. Below it, the current concurrency is used.
 LOOK_AHEAD_MAX = 64
 # The number of look-ahead candidates that count as one step.
-PARTS_PER_STEP = 50
+LOOK_AHEAD_CANDIDATES_PER_STEP = 50
 # Steps between two checks of the budget.
 _SLICE_STEPS = 50
 
@@ -111,7 +119,7 @@ class LinearizationGraph:
     @property
     def look_ahead_steps(self) -> int:
         """The cost of look-ahead so far, in steps."""
-        return self._parts_examined // PARTS_PER_STEP
+        return self._parts_examined // LOOK_AHEAD_CANDIDATES_PER_STEP
 
     def _index_overlaps(self) -> None:
         """List the reads and mutations that are pending at each completion."""
@@ -161,8 +169,8 @@ class LinearizationGraph:
             first = first + passed
             done_ahead = done_ahead >> passed
         self.furthest = max(self.furthest, first)
-        if state != UNSEEN and self._is_unobservable(state, first):
-            state = UNSEEN
+        if state != UNOBSERVABLE and self._is_unobservable(state, first):
+            state = UNOBSERVABLE
         return state, first, done_ahead, done_indeterminate
 
     def is_complete(self, node: Node) -> bool:
@@ -333,7 +341,11 @@ class ReachableStates(LinearizationGraph):
 
 
 class LinearizationSearch:
-    """A resumable search from the initial value `start` or one of `others`. `steps` includes the look-ahead cost."""
+    """A resumable search for a linearization that begins with the value `start`, or with any value in `others`.
+
+    `steps` counts the visited nodes plus the cost of *look-ahead*: testing whether upcoming observations are still
+    reachable.
+    """
 
     def __init__(self, graph: LinearizationGraph, start: State = None, others: Sequence[State] = ()) -> None:
         self._graph = graph
@@ -345,7 +357,7 @@ class LinearizationSearch:
         return self._search.steps + self._graph.look_ahead_steps
 
     @property
-    def stuck(self) -> int:
+    def blocked_position(self) -> int:
         """The position of the first completion that the search has not passed."""
         return self._graph.returned[self._graph.furthest].returned_at
 

@@ -4,9 +4,9 @@ States and values are canonical EDN text (`formats.edn.edn_text`), or None for a
 append extends a string or adds an element to a list; the key's values determine which. The text that one append adds is
 a *piece*. For a key with appends, absent, "" and [] are the same state.
 
-`step` is the model itself. `may_become`, `find_last_observations` and `UNSEEN` let the search in `linearizations` skip
-orders that cannot explain the observed values. A value is *observed* if a read returns it or a compare-and-set expects
-it.
+`step` is the model itself. `may_become`, `find_last_observations` and `UNOBSERVABLE` let the search in `linearizations`
+skip orders that cannot explain the observed values. A value is *observed* if a read returns it or a compare-and-set
+expects it.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ State = str | None
 EMPTY = ('""', "[]")
 # Replaces every state that no remaining operation can observe, so that the search visits such states only once.
 # It is not valid EDN, so it matches no value.
-UNSEEN = "\0"
+UNOBSERVABLE = "\0"
 ALWAYS = 1 << 62  # an index after every operation: a piece with this index stays observable, and is never pruned
 OBSERVED_CHARS_MAX = 1_000_000  # with more observed text than this, the checks that scan it are skipped
 
@@ -52,7 +52,7 @@ def step(state: State, f: str, value: State, expect: State) -> State:
 
 def apply_append(state: State, piece: str) -> State:
     """Return the state after appending `piece`, which is a quoted string or an element in brackets."""
-    if piece in EMPTY or state == UNSEEN:
+    if piece in EMPTY or state == UNOBSERVABLE:
         return state
     if state is None:
         return piece
@@ -65,7 +65,7 @@ def quoted_content(state: State) -> str:
 
     A space follows each list element, so that an append only adds a suffix.
     """
-    if state is None or state == UNSEEN:
+    if state is None or state == UNOBSERVABLE:
         return state or ""
     return state[1:-1] + (" " if state[0] == "[" else "")
 

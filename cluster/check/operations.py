@@ -94,7 +94,7 @@ class Operations(msgspec.Struct, frozen=True):
     Attributes:
         by_key: The operations of each key, in invocation order.
         completed: How many of the `count` operations returned ok.
-        passed_over: The number of skipped items, by reason (a plural noun phrase).
+        passed_over: How many records, lines or fields the parser skipped, by reason (a plural noun phrase).
     """
 
     model: str
@@ -105,16 +105,18 @@ class Operations(msgspec.Struct, frozen=True):
     emptied: frozenset[str] = frozenset()  # keys that follow a reset and therefore start absent
 
 
-def build_operations(entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None) -> Operations:
+def build_operations(
+    entries: Iterable[HistoryEntry], model: str = "", skipped: SkipReasons | None = None
+) -> Operations:
     """Sort the entries and pair them into operations. Raise `Malformed` if they cannot be paired or fit no model.
 
-    An empty `model` selects the smallest model that supports all operations. `passed` counts what the parser skipped.
+    An empty `model` selects the smallest model that supports all operations. `skipped` counts what the parser skipped.
     Entries from an iterator are released as they are consumed, so a long history is not held in memory twice.
     """
     remaining = list(entries)
     model = _select_model(remaining, model)
     remaining = sort_entries(remaining)
-    builder = _OperationBuilder(model, detect_key_layout(remaining, KV), SkipReasons() if passed is None else passed)
+    builder = _OperationBuilder(model, detect_key_layout(remaining, KV), SkipReasons() if skipped is None else skipped)
     remaining.reverse()
     while remaining:
         entry = remaining.pop()
@@ -125,13 +127,13 @@ def build_operations(entries: Iterable[HistoryEntry], model: str = "", passed: S
     return builder.build(model)
 
 
-def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, passed: SkipReasons) -> Operations | None:
+def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, skipped: SkipReasons) -> Operations | None:
     """Build the operations in a single streaming pass.
 
     Return None if the history needs `build_operations`: it may need sorting or key layout detection, or is malformed.
     """
     known = MODELS[model or "kv"]
-    builder = _OperationBuilder(model or "kv", KeyLayout(), passed)
+    builder = _OperationBuilder(model or "kv", KeyLayout(), skipped)
     operation_names: set[str] = set()
     before: HistoryEntry | None = None
     key_field_line = 0  # the first line whose record names a key
@@ -184,14 +186,14 @@ def _select_model(entries: Iterable[HistoryEntry], model: str) -> str:
 class _OperationBuilder:
     """Pairs entries into operations. Pass it the entries in history order."""
 
-    def __init__(self, model: str, key_layout: KeyLayout, passed: SkipReasons) -> None:
+    def __init__(self, model: str, key_layout: KeyLayout, skipped: SkipReasons) -> None:
         self._model_functions = MODELS[model]
         self.key_layout = key_layout
         self._open_operations: dict[str, Operation] = {}
         self._key_names: dict[str, str] = {}  # cache of `_key_name` for string keys
         self._position = self._resets = self.count = self.completed = 0
         self.by_key: dict[str, list[Operation]] = {}
-        self.passed = passed
+        self.skipped = skipped
         self.emptied: set[str] = set()
 
     def add_entry(self, entry: HistoryEntry) -> None:
@@ -228,7 +230,7 @@ class _OperationBuilder:
         self._resets += 1
 
     def build(self, model: str) -> Operations:
-        return Operations(model, self.by_key, self.count, self.completed, dict(self.passed), frozenset(self.emptied))
+        return Operations(model, self.by_key, self.count, self.completed, dict(self.skipped), frozenset(self.emptied))
 
     def _invoked_operation(self, entry: HistoryEntry) -> Operation:
         f = self._model_functions[entry.f]
@@ -297,7 +299,7 @@ class _OperationBuilder:
         if operation.f == "read":
             operation.value = _text(value)
         elif operation.f != "cas" and _text(value) not in (None, operation.value):
-            self.passed["answers to writes with a value of their own"] += 1
+            self.skipped["answers to writes with a value of their own"] += 1
 
     def _key_name(self, key: Any) -> str:
         """Return the display name of a key. Each reset gives the key a new name."""

@@ -105,11 +105,6 @@ class Configurations:
         return self._ops.values()
 
     @property
-    def quiet(self) -> bool:
-        """Whether every pending operation is indeterminate."""
-        return len(self._ops) == self._indeterminate.bit_count()
-
-    @property
     def _is_highly_concurrent(self) -> bool:
         return len(self._ops) - self._indeterminate.bit_count() > HIGH_CONCURRENCY
 
@@ -124,7 +119,7 @@ class Configurations:
         assert self.is_certain
         return next(iter(self.configs))[0]
 
-    def same_as(self, other: Configurations) -> bool:
+    def is_equivalent(self, other: Configurations) -> bool:
         """Return whether both have the same configurations over the same pending operations."""
         if self.configs != other.configs or self._ops.keys() != other._ops.keys():
             return False

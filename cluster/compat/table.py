@@ -581,6 +581,9 @@ MEMBERS: Final[dict[str, str]] = {
 
 # "module:function", "module:Class" or "module:Class.method", as released -> how its parameters have changed.
 CALLS: Final[dict[str, Call]] = {
+    "cluster.check.judge:judge": Call(keywords={"tell": "on_progress"}),
+    "cluster.check.operations:operations_in_order": Call(keywords={"passed": "skipped"}),
+    "cluster.check.operations:operations_of_entries": Call(keywords={"passed": "skipped"}),
     "scenarios.card.view:Stage": Call(keywords={"says": "text"}),
     "scenarios.kit.bus:open_bus": Call(keywords={"acks_itself": "auto_ack"}),
     "scenarios.kit.failpoint:Failpoints": Call(

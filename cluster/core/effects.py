@@ -49,7 +49,7 @@ class FromClients(msgspec.Struct, frozen=True, gc=False):
 
 
 class Order(msgspec.Struct, frozen=True, gc=False):
-    """An operator command for the protocols. One that cannot be carried out raises `UsageError`.
+    """An operator command, such as a leadership transfer. One that cannot be carried out raises `UsageError`.
 
     Verbs and their arguments: `transfer` (node), `rumour` (text), `add`, `learn` and `remove` (nodes), and `replace`
     (old node, new node).
@@ -76,7 +76,7 @@ def parse_membership_change(order: Order) -> ChangeMembership:
 
 
 class Met(msgspec.Struct, frozen=True, gc=False):
-    """Introduces new nodes to gossip and failure detection. It does not change Raft membership."""
+    """Adds `nodes` as gossip peers, which the failure detector monitors. It does not change Raft membership."""
 
     nodes: tuple[NodeId, ...]
 

@@ -58,13 +58,13 @@ class InvariantViolation(FaultlineError):
     """A state machine detected a violation of one of its own invariants, and stops.
 
     Attributes:
-        law: The invariant's name. Names appear in recordings and JSON output, so do not reword them.
+        invariant: The invariant's name. Names appear in recordings and JSON output, so do not reword them.
         evidence: The values that show the violation.
     """
 
-    def __init__(self, law: str, evidence: str) -> None:
-        super().__init__(f"{law}: {evidence}")
-        self.law = law
+    def __init__(self, invariant: str, evidence: str) -> None:
+        super().__init__(f"{invariant}: {evidence}")
+        self.invariant = invariant
         self.evidence = evidence
 
 

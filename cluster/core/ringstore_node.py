@@ -114,9 +114,9 @@ class RingStoreNode:
                 effects.append(store.SendReply(token, Reply("fail", "this node has not joined the ring yet")))
             case _:
                 pass
-        if shadow.up:
+        if shadow.may_serve:
             self._shadow = None
-            self._step_store(store.RingUpdate(tuple(shadow.found.items())), now, wall, effects)
+            self._step_store(store.RingUpdate(tuple(shadow.peer_ring.items())), now, wall, effects)
             self._tick(store.Tick(), now, wall, effects)
 
     # ---- inputs -------------------------------------------------------------------------------------------------

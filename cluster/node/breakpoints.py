@@ -28,11 +28,11 @@ from cluster.telemetry.control import BreakpointReached
 
 
 class BreakpointHit(Exception):
-    """Raised to interrupt a step at a breakpoint; not an error. `caught` is the report to send to the supervisor."""
+    """Raised to interrupt a step at a breakpoint; not an error. `report` is for the supervisor."""
 
-    def __init__(self, caught: BreakpointReached) -> None:
+    def __init__(self, report: BreakpointReached) -> None:
         super().__init__("stopped at a breakpoint")
-        self.caught = caught
+        self.report = report
 
 
 class BreakpointInbox:
@@ -80,10 +80,10 @@ class BreakpointInbox:
         if self._recorder.recent_steps is not None and self._matches_recent_step():
             raise self._stop(())
 
-    def resume(self, *, lose: bool) -> None:
-        """Let the node continue. With `lose`, drop the message at which it stopped instead of handling it."""
+    def resume(self, *, drop_message: bool) -> None:
+        """Let the node continue. With `drop_message`, drop the message at which it stopped instead of handling it."""
         self.is_stopped = False
-        self._drop_on_resume = lose and self._stopped_before is not None
+        self._drop_on_resume = drop_message and self._stopped_before is not None
 
     def _stop(
         self, unhandled: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
@@ -91,9 +91,9 @@ class BreakpointInbox:
         """Requeue `unhandled` and return the exception to raise. `before` is the matching message, if there is one."""
         self.inbox.put_back(unhandled)
         self.is_stopped = True
-        caught = BreakpointReached(self._recorder.replica.node, self.version)
+        report = BreakpointReached(self._recorder.replica.node, self.version)
         return BreakpointHit(
-            caught if before is None else replace(caught, sender=before.sender, message=before.message)
+            report if before is None else replace(report, sender=before.sender, message=before.message)
         )
 
     def _matches_message(self, input: FromPeer | FromGossip) -> bool:

@@ -128,7 +128,7 @@ class ClientSession:
         self._port = port
         self._transport = transport
 
-    def bodies(self, bodies: list[bytes]) -> None:
+    def on_frames(self, bodies: list[bytes]) -> None:
         """Decode the frames from one read, and submit their requests."""
         self._port.submit(self, wire.REQUEST.decode_bodies(bodies))
         if len(self.replies) > INFLIGHT_MAX:
@@ -139,14 +139,14 @@ class ClientSession:
             self._transport.write(_encode_replies(self.replies))
         self.replies.clear()
 
-    def paused(self, paused: bool) -> None:
+    def on_backpressure(self, paused: bool) -> None:
         """Stop reading from the client while its write buffer is full, and resume afterwards."""
         if paused:
             self._transport.pause_reading()
         else:
             self._transport.resume_reading()
 
-    def lost(self) -> None:
+    def on_disconnect(self) -> None:
         self._port.forget(self)
 
 

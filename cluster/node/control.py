@@ -41,7 +41,7 @@ from cluster.telemetry.control import (
 from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
 MessageToNode = SetPlan | SetPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
-URGENT_MAX: Final = 4_096
+QUEUED_EVENTS_MAX: Final = 4_096
 BATCH_MAX: Final = 256
 # The longest time that checker evidence is buffered.
 EVIDENCE_US: Final[Micros] = 20 * MS
@@ -84,7 +84,7 @@ class ControlLink(asyncio.Protocol):
 
     def queue_evidence(self, event: NodeEvent) -> None:
         """Queue an event that may be delayed by up to `EVIDENCE_US`."""
-        if len(self._events) >= URGENT_MAX:
+        if len(self._events) >= QUEUED_EVENTS_MAX:
             self._events_dropped += 1
             self.telemetry_lost += 1
             return

@@ -47,7 +47,7 @@ class GossipEndpoint(asyncio.DatagramProtocol):
         self._transport = cast(DatagramSender, transport)
         allow_datagram_size(transport.get_extra_info("socket"), DATAGRAM_BYTES_MAX)
 
-    def seal(self, to: NodeId, message: GossipMessage) -> bytes:
+    def encode_signed(self, to: NodeId, message: GossipMessage) -> bytes:
         """Encode and sign a datagram for `to`. Raises `ProtocolError` if it is too large."""
         identity = self._identity
         return wire.encode_datagram(identity.secret, wire.GossipDatagram(identity.node, to, identity.epoch, message))

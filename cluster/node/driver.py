@@ -169,7 +169,7 @@ class Driver:
         both. `first_step_kind` is `START` if the process has not run a step yet.
         """
         if self._recorder is not None:
-            self.resume(lose=False)
+            self.resume(drop_message=False)
             self._replica = self._recorder.replica
             self._transport = self._recorder.transport
             if self._breakpoints is not None:
@@ -193,10 +193,10 @@ class Driver:
             self._breakpoints.patterns = patterns
             self._breakpoints.version = version
 
-    def resume(self, *, lose: bool) -> None:
-        """Resume after a breakpoint. `lose` drops the message at which the node stopped."""
+    def resume(self, *, drop_message: bool) -> None:
+        """Resume after a breakpoint. `drop_message` drops the message at which the node stopped."""
         if self._breakpoints is not None and self._breakpoints.is_stopped:
-            self._breakpoints.resume(lose=lose)
+            self._breakpoints.resume(drop_message=drop_message)
             # This node stopped slightly earlier than the others, which must not count as a process pause.
             self._pause_detector.tick(self._lab_clock.now(true_us()))
             self._is_step_scheduled = False
@@ -241,7 +241,7 @@ class Driver:
         except BreakpointHit as hit:
             self._is_step_scheduled = True  # makes `wake` a no-op until the node resumes
             self._flush()
-            self._control.report_breakpoint(hit.caught)
+            self._control.report_breakpoint(hit.report)
         except Exception as error:  # noqa: BLE001
             # Not swallowed: the callback ends the process with this error.
             self.stop()

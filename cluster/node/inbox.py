@@ -53,11 +53,11 @@ class Inbox:
     def __len__(self) -> int:
         return len(self._messages) + len(self._clients) + len(self._orders) + (self._durable_token > 0)
 
-    def peer(self, sender: NodeId, messages: Sequence[RaftMessage]) -> None:
+    def add_peer_messages(self, sender: NodeId, messages: Sequence[RaftMessage]) -> None:
         """Queue the messages from one read of a peer's connection."""
         self._add_messages([FromPeer(sender, message) for message in messages])
 
-    def gossip(self, sender: NodeId, message: GossipMessage) -> None:
+    def add_gossip(self, sender: NodeId, message: GossipMessage) -> None:
         self._add_messages([FromGossip(sender, message)])
 
     @property

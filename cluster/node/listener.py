@@ -48,15 +48,15 @@ class Identity(msgspec.Struct, frozen=True):
 class Session(Protocol):
     """The handler of an authenticated connection."""
 
-    def bodies(self, bodies: list[bytes]) -> None:
+    def on_frames(self, bodies: list[bytes]) -> None:
         """Handle the frames from one read. Raises `ProtocolError` for a frame that is invalid for this session."""
         ...
 
-    def paused(self, paused: bool) -> None:
+    def on_backpressure(self, paused: bool) -> None:
         """Handle the start or end of write backpressure."""
         ...
 
-    def lost(self) -> None:
+    def on_disconnect(self) -> None:
         """Handle the loss of the connection."""
         ...
 
@@ -144,24 +144,24 @@ class InboundConnection(asyncio.Protocol):
             if self._session is None:
                 self._accept_proof(bodies)
             else:
-                self._session.bodies(bodies)
+                self._session.on_frames(bodies)
         except ProtocolError as error:
             self._registry.warnings.add("garbage", f"connection closed: {error}")
             self.abort()
 
     def pause_writing(self) -> None:
         if self._session is not None:
-            self._session.paused(True)
+            self._session.on_backpressure(True)
 
     def resume_writing(self) -> None:
         if self._session is not None:
-            self._session.paused(False)
+            self._session.on_backpressure(False)
 
     def connection_lost(self, error: Exception | None) -> None:
         self._registry.unregister(self)
         self._stop_deadline()
         if self._session is not None:
-            self._session.lost()
+            self._session.on_disconnect()
 
     def abort(self) -> None:
         """Close the connection immediately and discard buffered output."""

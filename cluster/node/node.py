@@ -203,7 +203,7 @@ class Node:
                 self._driver.set_breakpoints(parse_breakpoints(message.patterns), message.version)
         elif isinstance(message, ResumeNodes):
             if self._driver is not None:
-                self._driver.resume(lose=self.spec.node in message.drop_at)
+                self._driver.resume(drop_message=self.spec.node in message.drop_at)
         elif isinstance(message, MembersChanged):
             self._members.update(message.members)
             if self._driver is not None:

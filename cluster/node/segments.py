@@ -58,7 +58,7 @@ class SegmentedLog:
             last_term = replay.entries[-1].term if replay.entries else replay.base_term or 0
             origin = wal.Origin(replay.last_index, last_term, replay.hard)
             needs_reset = replay.reconcile(snapshot, str(directory))  # may raise, so it runs before any file is changed
-            cut_bytes = self._open_newest_segment(replay, segments, origin)
+            torn_bytes = self._open_newest_segment(replay, segments, origin)
             self._last_index_before_segment = dict(replay.origins)  # segment -> the last index before it
             self._oldest_segment = replay.oldest or 1
             if needs_reset and snapshot is not None:
@@ -73,7 +73,7 @@ class SegmentedLog:
             os.close(self._directory_fd)
             raise
         base = replay.first_index - 1, replay.base_term or 0
-        self.recovered = RecoveredState(replay.hard, replay.entries, cut_bytes, snapshot, base, replay.committed)
+        self.recovered = RecoveredState(replay.hard, replay.entries, torn_bytes, snapshot, base, replay.committed)
 
     def append(self, persists: Sequence[Persist]) -> None:
         """Write `persists` durably and in order. Unless they contain a snapshot, this takes a single write.

@@ -32,8 +32,8 @@ BACKLOG = 128
 class MessageReceiver(Protocol):
     """The destination of incoming peer and gossip messages."""
 
-    def peer(self, sender: NodeId, messages: Sequence[Any], /) -> None: ...
-    def gossip(self, sender: NodeId, message: GossipMessage, /) -> None: ...
+    def add_peer_messages(self, sender: NodeId, messages: Sequence[Any], /) -> None: ...
+    def add_gossip(self, sender: NodeId, message: GossipMessage, /) -> None: ...
 
 
 class Transport:
@@ -122,7 +122,7 @@ class Transport:
     def send_gossip(self, to: NodeId, message: GossipMessage, now_us: Micros) -> None:
         """Send a gossip datagram, subject to the active faults."""
         try:
-            data = self._datagrams.seal(to, message)
+            data = self._datagrams.encode_signed(to, message)
         except ProtocolError as error:
             self._warnings.add("oversized", f"cannot send gossip to {to}: {error}")
             return
@@ -138,7 +138,7 @@ class Transport:
             self._queues_to_flush.clear()
             self._last_encoded = None
 
-    def lost(self) -> int:
+    def dropped_count(self) -> int:
         """Return the number of messages dropped by full queues or missing connections, excluding injected faults."""
         return self._datagrams.overflowed + sum(
             dialer.send_queue.overflowed + dialer.send_queue.unconnected for dialer in self._dialers.values()
@@ -187,7 +187,7 @@ class Transport:
         peer = session.peer
         if self._sessions.get(peer) is session and messages:
             if self._shim.admits(peer, len(messages)):
-                self._inbox.peer(peer, messages)
+                self._inbox.add_peer_messages(peer, messages)
             else:
                 self._shim.report_blocked(peer, messages)
 
@@ -198,7 +198,7 @@ class Transport:
 
     def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
         if self._shim.admits(sender):
-            self._inbox.gossip(sender, message)
+            self._inbox.add_gossip(sender, message)
         else:
             self._shim.report_blocked(sender, (message,))
 
@@ -211,11 +211,11 @@ class PeerSession:
         self.transport = transport
         self._owner = owner
 
-    def bodies(self, bodies: list[bytes]) -> None:
+    def on_frames(self, bodies: list[bytes]) -> None:
         self._owner.receive_from_peer(self, self._owner.codec.decode_bodies(bodies))
 
-    def paused(self, paused: bool) -> None:
+    def on_backpressure(self, paused: bool) -> None:
         """Ignore backpressure, since this session never writes."""
 
-    def lost(self) -> None:
+    def on_disconnect(self) -> None:
         self._owner.peer_lost(self)

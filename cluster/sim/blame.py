@@ -20,12 +20,12 @@ class Blame(msgspec.Struct, frozen=True):
 
     Attributes:
         step: The invariant holds if the bug is fixed before this step, and is violated if it is fixed after it.
-        law: The name of the invariant.
+        invariant: The name of the invariant.
         runs: The number of simulations that the search took.
     """
 
     step: int
-    law: str
+    invariant: str
     runs: int
 
 

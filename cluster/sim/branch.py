@@ -25,7 +25,7 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 
 RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
-_STEPS_AT_ONCE = 1_000  # steps to simulate between two checks of a search condition
+_STEPS_PER_SEARCH_CHECK = 1_000  # steps to simulate between two checks of a search condition
 
 
 class Branch:
@@ -38,7 +38,7 @@ class Branch:
         trace: The trace of the steps simulated so far.
     """
 
-    def __init__(self, name: str, setup: Setup, parent: str = "", began: int = 0) -> None:
+    def __init__(self, name: str, setup: Setup, parent: str = "", fork_step: int = 0) -> None:
         if setup.steps > RECORDED_STEPS_MAX:
             raise UsageError(
                 f"a run of {setup.steps:,} steps is too long to debug: the limit is {RECORDED_STEPS_MAX:,} steps"
@@ -46,7 +46,7 @@ class Branch:
         self.name = name
         self.setup = setup
         self.parent = parent
-        self.fork_step = began
+        self.fork_step = fork_step
         self.trace = RunTrace(PROTOCOLS)
         self._turn_recorder = TurnRecorder(self.trace.add)
         self._stepped_run = SteppedRun(setup, turn_recorder=self._turn_recorder)
@@ -95,7 +95,7 @@ class Branch:
     def step_at(self, at_us: Micros) -> int | None:
         """Return the last step at or before a time, or None if the run ends earlier."""
         while not self.over and self._turn_recorder.times[-1] <= at_us:
-            self._stepped_run.advance(_STEPS_AT_ONCE)
+            self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
         return None if self._turn_recorder.times[-1] < at_us else bisect_right(self._turn_recorder.times, at_us) - 1
 
     def advance_to(self, step: int) -> bool:
@@ -123,7 +123,7 @@ class Branch:
     def find_message(self, number: int) -> TracedMessage | None:
         """Simulate until a message is received or lost, and return it. Return None if `number` is not a message id."""
         while not self.over and not self._has_outcome(number):
-            self._stepped_run.advance(_STEPS_AT_ONCE)
+            self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)
         return self.trace.message(number)
 
     def _has_outcome(self, number: int) -> bool:
@@ -138,4 +138,4 @@ class Branch:
             if self.over:
                 return
             after = max(after, known)
-            self._stepped_run.advance(_STEPS_AT_ONCE)
+            self._stepped_run.advance(_STEPS_PER_SEARCH_CHECK)

@@ -35,9 +35,11 @@ if TYPE_CHECKING:
 SLOTS = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)
 # The chance of switching to a random node before an operation. A client that stays with a stale leader learns nothing.
-ROAMING_CHANCE = 0.05
-STEADY_US: Micros = 50 * MS  # the pause between operations of `SteadyWriter`, and between retries of a script operation
-_FIRST_OPERATOR_NUMBER = 1_000_000  # above the numbers of all workload clients
+NODE_SWITCH_CHANCE = 0.05
+STEADY_INTERVAL_US: Micros = (
+    50 * MS
+)  # the pause between operations of `SteadyWriter`, and between retries of a script operation
+_FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the numbers of all workload clients
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
 _NETWORK_LATENCY_US: Micros = 150
@@ -78,7 +80,7 @@ class Client:
         self._token = self._attempts = 0
         self._retries = RetrySession(self._retry_policy())
         self._session_request: NumberedWrite | None = None  # the current operation, if it is sent in a session
-        self._may_have_happened = False  # an earlier attempt may have taken effect
+        self._may_have_taken_effect = False  # an earlier attempt may have taken effect
         self._timeout_at_us: Micros = 0
         # One scheduled check is enough: the timeout is constant, so the deadline never moves earlier.
         self._is_timeout_armed = False
@@ -122,7 +124,7 @@ class Client:
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
         self._operation_began_us = self._world.now
-        if self._lease_read_share < _ONLY_LEASE_READS and self._rng.chance(ROAMING_CHANCE):
+        if self._lease_read_share < _ONLY_LEASE_READS and self._rng.chance(NODE_SWITCH_CHANCE):
             self.target = self._rng.choice(self._voters)
         self.send_operation(self._retries.open_session_request() if self._retries.needs_session else self._choose())
 
@@ -130,7 +132,7 @@ class Client:
         """Send an operation to `target`. `on_finished` is called exactly once, whatever the outcome."""
         self._operation = operation
         self._attempts = 0
-        self._may_have_happened = False
+        self._may_have_taken_effect = False
         self._session_request = (
             self._retries.begin(operation) if self._retries.session and isinstance(operation, Put | Cas) else None
         )
@@ -225,7 +227,7 @@ class Client:
         """Retry the current operation if allowed. Otherwise record its outcome and call `on_finished`."""
         operation = self._operation
         assert operation is not None
-        if self._may_have_happened and reply.outcome == "fail":
+        if self._may_have_taken_effect and reply.outcome == "fail":
             reply = Reply("unknown", error=reply.error, leader=reply.leader)
         kind, value, error = completion_fields(operation, reply)
         if kind == "info" and self._should_retry(reply):
@@ -259,13 +261,13 @@ class Client:
             return False
         if request is None:
             return True
-        self._may_have_happened = True
+        self._may_have_taken_effect = True
         self._world.checker.counters.retried += 1
         return True
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         """Schedule the next operation: after the think time, or almost at once if the node was not the leader."""
-        pause_us = 2 * MS if reply.error == NOT_LEADER else self._rng.tailed_us(self._think_us)
+        pause_us = 2 * MS if reply.error == NOT_LEADER else self._rng.long_tailed_us(self._think_us)
         self._schedule_next(pause_us)
 
     def _remember_reply(self, operation: Operation, reply: Reply) -> None:
@@ -307,9 +309,9 @@ class SteadyWriter(Client):
     """
 
     def __init__(self, world: World, number: int) -> None:
-        super().__init__(world, number, STEADY_US)
+        super().__init__(world, number, STEADY_INTERVAL_US)
         self._timeout_us = TIMEOUTS_US[0]
-        self._lease_read_share = _ONLY_LEASE_READS  # disables roaming: stay with a leader that responds
+        self._lease_read_share = _ONLY_LEASE_READS  # disables random node switches: stay with a leader that responds
 
     def _retry_policy(self) -> ClientPolicy:
         return self._world.policy.client
@@ -319,13 +321,13 @@ class SteadyWriter(Client):
         return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS}", str(self._values_written))
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
-        self._schedule_next(STEADY_US)
+        self._schedule_next(STEADY_INTERVAL_US)
 
 
 class SingleOperationClient(Client):
     """Runs one operation from a script or the debugger.
 
-    `succeeded(reply, node)` is called on success, and `failed(why)` if the command timeout passes first.
+    `on_success(reply, node)` is called on success, and `on_failure(reason)` if the command timeout passes first.
     """
 
     def __init__(
@@ -333,14 +335,14 @@ class SingleOperationClient(Client):
         world: World,
         number: int,
         operation: Operation,
-        failed: Callable[[str], None],
-        succeeded: Callable[[Reply, NodeId], None] | None = None,
+        on_failure: Callable[[str], None],
+        on_success: Callable[[Reply, NodeId], None] | None = None,
     ) -> None:
-        super().__init__(world, _FIRST_OPERATOR_NUMBER + number, STEADY_US)
+        super().__init__(world, _FIRST_USER_CLIENT_NUMBER + number, STEADY_INTERVAL_US)
         self._requested_operation = operation
-        self._failed = failed
+        self._on_failure = on_failure
         self._until_us = world.now + COMMAND_TIMEOUT_US
-        self._succeeded = succeeded
+        self._on_success = on_success
         if isinstance(operation, Put):
             world.user_keys.add(operation.key)
 
@@ -358,9 +360,9 @@ class SingleOperationClient(Client):
 
     def on_finished(self, operation: Operation, reply: Reply) -> None:
         if reply.outcome == "ok":
-            if self._succeeded is not None:
-                self._succeeded(reply, self.target)
+            if self._on_success is not None:
+                self._on_success(reply, self.target)
         elif self._world.now < self._until_us:
-            self._world.later(STEADY_US, self.begin, None)
+            self._world.later(STEADY_INTERVAL_US, self.begin, None)
         else:
-            self._failed(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")
+            self._on_failure(f"no response within {COMMAND_TIMEOUT_US // SECOND} s")

@@ -80,7 +80,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         return self._answer_with(
             f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {bug_names} {causes} the violation",
             *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_TURN_TEXT)]),
-            f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.law)}). "
+            f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.invariant)}). "
             "If the fix comes later, the violation still occurs.",
             f"Found by bisection in {blame.runs} runs; other steps may also cause the violation.",
             reasons=reasons,

@@ -31,7 +31,7 @@ SECTOR_BYTES = 512
 class Disk:
     """The disk of one node.
 
-    `later(delay_us, callback, argument)` schedules a call. `durable(token)` is called when a group commit completes.
+    `later(delay_us, callback, argument)` schedules a call. `on_durable(token)` is called when a group commit completes.
     """
 
     def __init__(
@@ -40,13 +40,13 @@ class Disk:
         typical_us: Micros,
         rng: SeededRng,
         later: Callable[[Micros, Callable[[int], None], int], None],
-        durable: Callable[[int], None],
+        on_durable: Callable[[int], None],
     ) -> None:
         self._node = node
         self._typical_us = typical_us
         self._rng = rng
         self._later = later
-        self._durable = durable
+        self._on_durable = on_durable
         self._files = DiskFiles(node, rng.randrange(1 << 32))
         self._waiting: list[Persist] = []
         self._stages: deque[Stage] = deque()
@@ -56,7 +56,7 @@ class Disk:
         self._mode = "ok"
         self._delay_us = 0
         self._is_held_by_fault = False  # a group waits for the fault to end
-        self.crashes_amid_write = 0
+        self.crashes_during_write = 0
 
     @property
     def idle(self) -> bool:
@@ -93,7 +93,9 @@ class Disk:
         if isinstance(stage, list):
             self._writing = self._files.encode(stage)
         self._valid_completion += 1
-        self._later(self._rng.tailed_us(self._typical_us) + delay_us, self._stage_completed, self._valid_completion)
+        self._later(
+            self._rng.long_tailed_us(self._typical_us) + delay_us, self._stage_completed, self._valid_completion
+        )
 
     def _stage_completed(self, completion: int) -> None:
         if completion != self._valid_completion:
@@ -105,7 +107,7 @@ class Disk:
         token = self._token
         if self._waiting:
             self._begin()
-        self._durable(token)
+        self._on_durable(token)
 
     def _finish(self, stage: Stage) -> None:
         if isinstance(stage, list):
@@ -121,7 +123,7 @@ class Disk:
     def crash(self) -> None:
         """Simulate a power loss: drop the queued writes, and keep a random part of the write in progress."""
         if self._stages:
-            self.crashes_amid_write += 1
+            self.crashes_during_write += 1
             stage = self._stages[0]
             if isinstance(stage, list):
                 self._files.append_torn(self._tear_write(self._writing))

@@ -49,7 +49,7 @@ BACKLOG_MAX = 4_096
 # Each machine's clock starts at a random offset, because monotonic clocks share no origin.
 _CLOCK_START_MAX_US: Micros = 100_000 * SECOND
 # The invariant that is violated when a replica raises an unexpected exception, which would kill a real process.
-NO_FAILURE: Final = "a node does not fail of itself"
+NO_UNHANDLED_EXCEPTIONS: Final = "a node does not fail of itself"
 
 
 class Host:
@@ -76,13 +76,13 @@ class Host:
         "disk",
         "epoch",
         "handling_heartbeat",
+        "last_checked_state",
         "links",
         "node",
         "number",
         "paused",
         "replica",
-        "seen",
-        "shown_runs",
+        "reported_term_runs",
     )
 
     def __init__(self, world: World, node: NodeId, environment: SimEnvironment) -> None:
@@ -97,8 +97,8 @@ class Host:
         self.replica: Replica | None = None
         self.epoch = 0
         # The last state that the monitors saw, and the term runs of the log in that state.
-        self.seen: tuple[Any, ...] | None = None
-        self.shown_runs: tuple[TermRun, ...] = ()
+        self.last_checked_state: tuple[Any, ...] | None = None
+        self.reported_term_runs: tuple[TermRun, ...] = ()
         self.paused = self.handling_heartbeat = False
         self._offset_us = SeededRng(world.setup.seed, "clock", node).randrange(_CLOCK_START_MAX_US)
         self._fault = NodeFault(node)
@@ -137,14 +137,14 @@ class Host:
                 self.node, world.now, self.epoch, 0, hard.term, last_index, last_term, *recovered.committed, membership
             )
         )
-        self.take(_TICK)
+        self.handle_input(_TICK)
         world.checker.check_state(self)  # check the recovered state before any message changes it
         world.gossip_checker.check_host(self)
 
     def crash(self) -> None:
         """Kill the process. SIGKILL and power loss are modelled alike: unsynced writes may be lost."""
         if self._world.turn_recorder is not None:
-            self._world.turn_recorder.lose_unread_messages(self)
+            self._world.turn_recorder.record_queued_inputs_lost(self)
         self.replica = None
         self.paused = False
         self._disarm_timer()
@@ -173,13 +173,13 @@ class Host:
         self._backlog = []
         if gap_us > world.policy.freeze_gap_us:
             world.checker.check_event(ClockGap(self.node, world.now, gap_us))
-            self.take(Froze(gap_us))
+            self.handle_input(Froze(gap_us))
         for input in backlog:
             if world.turn_recorder is not None:
-                world.turn_recorder.open_unread_message(self)
-            self.take(input)
+                world.turn_recorder.note_input_dequeued(self)
+            self.handle_input(input)
         self._disarm_timer()
-        self.take(Tick())
+        self.handle_input(Tick())
 
     def set_fault(self, fault: NodeFault) -> None:
         """Replace the active clock and disk faults."""
@@ -198,7 +198,7 @@ class Host:
     def send_command(self, verb: str, argument: str) -> None:
         """Pass an operator command to the replica. It is ignored if the process is down or paused."""
         if self.replica is not None and not self.paused:
-            self.take(Order(verb, argument))
+            self.handle_input(Order(verb, argument))
 
     def _report_process(self, state: str, reason: str) -> None:
         world = self._world
@@ -206,16 +206,16 @@ class Host:
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
-    def post(self, input: ReplicaInput) -> bool:
+    def deliver(self, input: ReplicaInput) -> bool:
         """Handle an input, or queue it if the process is paused. Return False if the input is lost."""
         if self.replica is None:
             return False
         if not self.paused:
-            self.take(input)
+            self.handle_input(input)
         elif len(self._backlog) < BACKLOG_MAX or type(input) in (Persisted, Retune):
             self._backlog.append(input)
             if self._world.turn_recorder is not None:
-                self._world.turn_recorder.keep_unread_message(self)
+                self._world.turn_recorder.note_input_queued(self)
         else:
             return False
         return True
@@ -226,7 +226,7 @@ class Host:
             return False
         self._open_requests[request.token] = client
         if not self._batch_us:
-            self.post(request)
+            self.deliver(request)
         else:
             self._request_batch.append(request)
             if len(self._request_batch) == 1:
@@ -237,14 +237,14 @@ class Host:
         if epoch == self.epoch and self._request_batch:
             batch = self._request_batch
             self._request_batch = []
-            self.post(FromClients(tuple(batch)))
+            self.deliver(FromClients(tuple(batch)))
 
     def _durable(self, token: int) -> None:
-        self.post(Persisted(token))
+        self.deliver(Persisted(token))
 
     # ---- effects and timers -------------------------------------------------------------------------------------
 
-    def take(self, input: ReplicaInput) -> None:
+    def handle_input(self, input: ReplicaInput) -> None:
         """Pass one input to the replica, perform the resulting effects, and arm the timer."""
         replica = self.replica
         world = self._world
@@ -260,7 +260,7 @@ class Host:
         except FaultlineError:
             raise  # the replica detected an invariant violation, or rejected an operator command
         except Exception as error:
-            raise InvariantViolation(NO_FAILURE, f"{self.node}: {_describe_exception(error)}") from error
+            raise InvariantViolation(NO_UNHANDLED_EXCEPTIONS, f"{self.node}: {_describe_exception(error)}") from error
         if turn_recorder is not None:
             turn_recorder.set_effects(effects)
         for effect in effects:
@@ -326,7 +326,7 @@ class Host:
             return
         due_us = replica.deadline()
         if due_us <= self.protocol_now():
-            self.take(_TICK)
+            self.handle_input(_TICK)
         else:
             self._arm_timer(due_us)
 

@@ -25,16 +25,16 @@ if TYPE_CHECKING:
 HOUSEKEEPING_INTERVAL_US: Micros = 120 * SECOND
 # The number of generations to keep before that of the previous round, because the checker still tracks their keys.
 GENERATIONS_KEPT = 8
-_NUMBER = 999  # distinct from the process ids of other clients: a small number plus a multiple of 1,000
+_CLIENT_NUMBER = 999  # distinct from the process ids of other clients: a small number plus a multiple of 1,000
 _BEFORE_ALL_KEYS = "\0"  # no key has this prefix, so a scan returns only the current revision
-_SOON_US: Micros = 20 * MS
+_THINK_US: Micros = 20 * MS
 
 
 class Housekeeper(Client):
     """In each round, deletes old keys, reads the current revision, and compacts up to it."""
 
     def __init__(self, world: World) -> None:
-        super().__init__(world, _NUMBER, _SOON_US)
+        super().__init__(world, _CLIENT_NUMBER, _THINK_US)
         self._revision = 0  # the revision to compact at; 0 until it has been read
         self._generation = self._previous_generation = 0  # the key generations of the last two rounds
         self._removed_before = 0  # the keys of earlier generations have been deleted

@@ -79,7 +79,7 @@ class Link:
             return
         at_us = world.now + self._latency_us + int(self._random() * self._spread_us)
         if self._tail and self._random() < self._tail:
-            at_us += self._rng.tailed_us(20 * self._latency_us)
+            at_us += self._rng.long_tailed_us(20 * self._latency_us)
         if self._in_order:
             if at_us < self._last_us:
                 at_us = self._last_us
@@ -145,7 +145,7 @@ class Link:
     # ---- arriving -----------------------------------------------------------------------------------------------
 
     def _deliver(self, message: RaftMessage) -> None:
-        if not self.cut and self.target.post(FromPeer(self.source.node, message)):
+        if not self.cut and self.target.deliver(FromPeer(self.source.node, message)):
             self._world.messages += 1
         else:
             self._lose_on_arrival()
@@ -154,25 +154,25 @@ class Link:
         target = self.target
         world = self._world
         target.handling_heartbeat = type(message) is AppendEntries
-        if not self.cut and target.post(FromPeer(self.source.node, message)):
+        if not self.cut and target.deliver(FromPeer(self.source.node, message)):
             world.heartbeats += 1
         else:
             self._lose_on_arrival()
         target.handling_heartbeat = False
 
     def _deliver_gossip(self, message: GossipMessage) -> None:
-        if not self.cut and self.target.post(FromGossip(self.source.node, message)):
+        if not self.cut and self.target.deliver(FromGossip(self.source.node, message)):
             self._world.gossip += 1
         else:
             self._lose_on_arrival()
 
     def lose(self, message: Any) -> None:
         """Drop a message on arrival. The debugger's `drop` command schedules this in place of the delivery."""
-        self._lose_on_arrival(by_hand=True)
+        self._lose_on_arrival(dropped_by_user=True)
 
-    def _lose_on_arrival(self, *, by_hand: bool = False) -> None:
+    def _lose_on_arrival(self, *, dropped_by_user: bool = False) -> None:
         """Count and trace the loss of the message that arrives in the current step."""
         world = self._world
         world.checker.dropped += 1
         if world.turn_recorder is not None:
-            world.turn_recorder.message_lost_on_arrival(self, by_hand=by_hand)
+            world.turn_recorder.message_lost_on_arrival(self, dropped_by_user=dropped_by_user)

@@ -25,7 +25,7 @@ from cluster.sim.script_run import to_client_operation, unsupported_reason
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-_FIRST_OPERATOR_NUMBER = 1_000_000  # above the client numbers that a script uses
+_FIRST_USER_CLIENT_NUMBER = 1_000_000  # above the client numbers that a script uses
 StepAction = Drop | DelayMessage | LabCommand
 _OVERRIDE = re.compile(r"before ([1-9][0-9]{0,11}) (.+)\Z")
 
@@ -64,7 +64,7 @@ def _execute_command(world: World, command: Command) -> None:
     if isinstance(command, model.Put | model.Get):
         # Derive the client number from the step, so that clients started at different steps do not collide.
         SingleOperationClient(
-            world, _FIRST_OPERATOR_NUMBER + world.steps, to_client_operation(command), lambda why: None
+            world, _FIRST_USER_CLIENT_NUMBER + world.steps, to_client_operation(command), lambda reason: None
         ).begin()
         return
     if why := unsupported_reason(command, world.setup.members):

@@ -35,7 +35,7 @@ _NO_VIOLATION = Violation("", 0, "")
 _FORMAT = re.compile(r"faultline repro ([1-9][0-9]{0,5})\Z")
 
 
-class _Head(msgspec.Struct, frozen=True):
+class _FormatField(msgspec.Struct, frozen=True):
     format: str
 
 
@@ -110,7 +110,7 @@ def decode_repro(data: bytes, name: str) -> Repro:
 
 
 def _decode(text: str, name: str) -> Repro:
-    written_as = " ".join(decode_json(text, _Head).format.split())
+    written_as = " ".join(decode_json(text, _FormatField).format.split())
     version = _FORMAT.match(written_as)
     if version is None:
         raise UsageError(

@@ -49,7 +49,7 @@ class SeededRng:
             pool[at], pool[other] = pool[other], pool[at]
         return pool[:k]
 
-    def tailed_us(self, typical_us: Micros) -> Micros:
+    def long_tailed_us(self, typical_us: Micros) -> Micros:
         """Sample a long-tailed delay: the median is about `typical_us`, and about 1% exceed 50 times that."""
         roll = self.random()
         return int(typical_us * roll / (1.0 - 0.99 * roll)) if roll > 0.5 else int(typical_us * (0.02 + 1.96 * roll))

@@ -25,10 +25,13 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         messages: The number of delivered messages, without heartbeats and gossip.
         client_messages: How many of `messages` were client requests and responses.
+        heartbeats: The number of delivered Raft heartbeats and their responses.
+        gossip: The number of delivered gossip messages.
+        virtual_us: The simulated time at the end of the run.
         exercised: The counts of faults, protocol events and client operations.
         schedule: The faults applied before the violation, as script lines. Empty if there is no violation.
         violation: The first violation, detected at step `at_step`.
-        unjudged: The reason why part of the client history could not be checked, or "".
+        unchecked_reason: The reason why part of the client history could not be checked, or "".
         gossip_cases: How many cases of each gossip and failure detector invariant were checked.
     """
 
@@ -44,7 +47,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     schedule: tuple[str, ...]
     violation: Violation | None = None
     at_step: int = 0
-    unjudged: str = ""
+    unchecked_reason: str = ""
     refused: tuple[str, ...] = ()  # executions of script lines that were rejected or failed, with the reasons
     lines: tuple[LineResult, ...] = ()  # the result of every script line
     later_violation: Violation | None = None  # a safety violation that ended the script after a missed expectation
@@ -89,7 +92,7 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
     world = simulation.world
     violation = simulation.violation
     counters = world.checker.counters
-    counters.torn_writes = sum(host.disk.crashes_amid_write for host in world.hosts.values())
+    counters.torn_writes = sum(host.disk.crashes_during_write for host in world.hosts.values())
     return Outcome(
         setup=world.setup,
         steps=world.steps,
@@ -103,7 +106,7 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         schedule=world.applied_schedule() if violation is not None else (),
         violation=violation,
         at_step=world.steps if violation is not None else 0,
-        unjudged=world.checker.unchecked_reason,
+        unchecked_reason=world.checker.unchecked_reason,
         refused=world.script_run.refused if world.script_run is not None else (),
         lines=tuple(world.script_run.results.snapshot()) if world.script_run is not None else (),
         gossip_cases=world.gossip_checker.exercised(),

@@ -142,10 +142,10 @@ class RunChecker:
         first = True
         for host in hosts:
             if not host.paused:
-                self.check_state(host, in_any_case=first)
+                self.check_state(host, even_if_unchanged=first)
                 first = False
 
-    def check_state(self, host: Host, *, in_any_case: bool = True) -> None:
+    def check_state(self, host: Host, *, even_if_unchanged: bool = True) -> None:
         """Send a node's state to the monitors. Call it between inputs, when the state agrees with the reports."""
         self.changed = False
         replica = host.replica
@@ -161,7 +161,7 @@ class RunChecker:
         leads = raft.role is Role.LEADER
         runs = raft.log.runs(_TERM_RUNS_MAX)
         log = raft.log
-        seen = (
+        state_summary = (
             host.epoch,
             raft.role,
             raft.term,
@@ -173,11 +173,11 @@ class RunChecker:
             runs,
             host.disk.idle,
         )
-        if seen == host.seen and not leads and not in_any_case:
+        if state_summary == host.last_checked_state and not leads and not even_if_unchanged:
             return
-        if host.seen is None or host.seen[-2] is not runs:
-            host.shown_runs = tuple([TermRun(first, term) for first, term in runs])
-        host.seen = seen
+        if host.last_checked_state is None or host.last_checked_state[-2] is not runs:
+            host.reported_term_runs = tuple([TermRun(first, term) for first, term in runs])
+        host.last_checked_state = state_summary
         now = host.protocol_now()
         self.check_event(
             NodeState(
@@ -191,7 +191,7 @@ class RunChecker:
                 raft.commit,
                 replica.store.applied,
                 log.last_index,
-                host.shown_runs,
+                host.reported_term_runs,
                 (),
                 replica.raft.quorum_age_us(now) if leads else -1,
                 -1,

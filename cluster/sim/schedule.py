@@ -21,7 +21,7 @@ TimedCommand = tuple[Micros, Command]
 # A generated fault is one or more commands, each with its delay after the start of the previous one.
 FaultSequence = list[tuple[Micros, str]]
 # No faults begin before this time, so that the cluster can elect its first leader.
-_FIRST_US: Micros = 600 * MS
+_FIRST_FAULT_US: Micros = 600 * MS
 
 
 def iter_schedule(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
@@ -41,9 +41,9 @@ def format_timed_command(timed: TimedCommand) -> str:
 def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
     rng = SeededRng(setup.seed, "faults")
     sequences = {**FAULT_SEQUENCES, "crash": _crash_or_outage} if runs_gossip_checks(setup) else FAULT_SEQUENCES
-    now: Micros = _FIRST_US
+    now: Micros = _FIRST_FAULT_US
     while True:
-        now += rng.tailed_us(environment.gap_us)
+        now += rng.long_tailed_us(environment.gap_us)
         kind = rng.choice(environment.faults)
         at_us = now
         for wait_us, text in sequences[kind](_FaultGenerator(rng, setup.nodes, environment.fault_us)):
@@ -60,9 +60,9 @@ class _FaultGenerator:
         self.nodes = nodes
         self.typical_us = typical_us
 
-    def lasting(self) -> str:
+    def duration_clause(self) -> str:
         """Return a `for DURATION` clause with a random duration."""
-        return f"for {write_duration(max(MS, self.rng.tailed_us(self.typical_us)) // MS * MS)}"
+        return f"for {write_duration(max(MS, self.rng.long_tailed_us(self.typical_us)) // MS * MS)}"
 
     def node(self) -> str:
         return f"n{1 + self.rng.randrange(self.nodes)}"
@@ -72,9 +72,11 @@ class _FaultGenerator:
         return self.rng.choice(("leader", "leader", "followers.1", "any", self.node()))
 
     def several_targets(self) -> str:
+        """Pick the target expression for a fault that may affect several nodes."""
         return self.rng.choice(("minority", "majority", "all", "followers", f"{self.node()},{self.node()}"))
 
     def links(self) -> str:
+        """Pick the link expression for a network fault."""
         return self.rng.choice(("all", "all", self.one_target(), f"{self.node()} > rest", f"leader > {self.node()}"))
 
 
@@ -82,7 +84,7 @@ def _crash(generator: _FaultGenerator) -> FaultSequence:
     targets = generator.rng.choice(
         (generator.one_target(), generator.one_target(), generator.one_target(), generator.several_targets(), "all")
     )
-    return [(0, f"crash {targets} {generator.lasting()}")]
+    return [(0, f"crash {targets} {generator.duration_clause()}")]
 
 
 def _crash_or_outage(generator: _FaultGenerator) -> FaultSequence:
@@ -106,7 +108,7 @@ def _partition(generator: _FaultGenerator) -> FaultSequence:
         "cut bridge" if generator.nodes >= 3 else "isolate n1",
         "cut ring" if generator.nodes >= 4 else "isolate n1",
     ]
-    return [(0, f"{rng.choice(shapes)} {generator.lasting()}")]
+    return [(0, f"{rng.choice(shapes)} {generator.duration_clause()}")]
 
 
 def _short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
@@ -127,14 +129,14 @@ def _short_lived_leaders(generator: _FaultGenerator) -> FaultSequence:
 
 def _pause(generator: _FaultGenerator) -> FaultSequence:
     targets = generator.one_target() if generator.rng.chance(0.7) else generator.several_targets()
-    return [(0, f"pause {targets} {generator.lasting()}")]
+    return [(0, f"pause {targets} {generator.duration_clause()}")]
 
 
 def _slow(generator: _FaultGenerator) -> FaultSequence:
     if generator.rng.chance(0.25):
         return _delay_then_isolate_leader(generator)
     delay_ms = generator.rng.choice((5, 20, 60, 150))
-    return [(0, f"slow {generator.links()} {delay_ms}ms ±{delay_ms * 4 // 5}ms {generator.lasting()}")]
+    return [(0, f"slow {generator.links()} {delay_ms}ms ±{delay_ms * 4 // 5}ms {generator.duration_clause()}")]
 
 
 def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
@@ -157,12 +159,12 @@ def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
 
 def _link_fault(verb: str) -> Callable[[_FaultGenerator], FaultSequence]:
     return lambda generator: [
-        (0, f"{verb} {generator.links()} {generator.rng.choice((2, 10, 30, 60))}% {generator.lasting()}")
+        (0, f"{verb} {generator.links()} {generator.rng.choice((2, 10, 30, 60))}% {generator.duration_clause()}")
     ]
 
 
 def _throttle(generator: _FaultGenerator) -> FaultSequence:
-    return [(0, f"throttle {generator.links()} {generator.rng.choice((2, 8, 30))}kB/s {generator.lasting()}")]
+    return [(0, f"throttle {generator.links()} {generator.rng.choice((2, 8, 30))}kB/s {generator.duration_clause()}")]
 
 
 def _disk(generator: _FaultGenerator) -> FaultSequence:
@@ -177,20 +179,20 @@ def _disk(generator: _FaultGenerator) -> FaultSequence:
             (0, f"disk {rng.choice(('all', 'majority', 'followers'))} {mode} for 500ms"),
             (rng.between(20, 450) * MS, down),
         ]
-    return [(0, f"disk {targets} {mode} {generator.lasting()}")]
+    return [(0, f"disk {targets} {mode} {generator.duration_clause()}")]
 
 
 def _skew(generator: _FaultGenerator) -> FaultSequence:
     sign = generator.rng.choice(("+", "-"))
     target = generator.one_target()
     skew_ms = generator.rng.choice((30, 200, 900, 5_000))
-    return [(0, f"skew {target} {sign}{skew_ms}ms {generator.lasting()}")]
+    return [(0, f"skew {target} {sign}{skew_ms}ms {generator.duration_clause()}")]
 
 
 def _drift(generator: _FaultGenerator) -> FaultSequence:
     target = generator.one_target()
     rate = generator.rng.choice(("0.5", "0.9", "1.1", "1.5", "2"))
-    return [(0, f"drift {target} {rate} {generator.lasting()}")]
+    return [(0, f"drift {target} {rate} {generator.duration_clause()}")]
 
 
 def _transfer(generator: _FaultGenerator) -> FaultSequence:

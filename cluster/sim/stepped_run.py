@@ -28,7 +28,7 @@ from cluster.telemetry.events import LabClosed, LightChanged
 # The limit for a healed cluster to serve again: about half a minute, while an election takes a few hundred ms.
 RECOVERY_STEPS_MAX = 200_000
 # The gc threshold during a run. A run allocates almost no reference cycles, so rare collections make it faster.
-_COLLECT_AFTER = 50_000
+_GC_THRESHOLD = 50_000
 _STEPS_BETWEEN_CHECKS = 20  # for the end of the script, and for the end of recovery
 
 
@@ -52,7 +52,7 @@ class SteppedRun:
     def advance(self, steps: int) -> None:
         """Run `steps` steps, or fewer if the run ends first."""
         thresholds = gc.get_threshold()
-        gc.set_threshold(_COLLECT_AFTER, *thresholds[1:])
+        gc.set_threshold(_GC_THRESHOLD, *thresholds[1:])
         try:
             self._advance(steps)
         finally:

@@ -29,14 +29,14 @@ class TraceHasher:
         records = self._records
         records.append(record)
         if len(records) >= _RECORDS_MAX:
-            self._digest()
+            self._hash_buffered_records()
 
     def digest(self) -> str:
         """Return the hash of all records so far, in hex."""
-        self._digest()
+        self._hash_buffered_records()
         return self._hash.hexdigest()
 
-    def _digest(self) -> None:
+    def _hash_buffered_records(self) -> None:
         if self._records:
             self._hash.update(self._encode(self._records))
             self._records.clear()

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 class _AppliedTuning(NamedTuple):
     changes: tuple[TuningChange, ...]
-    by: str
+    client_name: str
     newest_fault: int  # the id of the newest active fault at the time, or 0; a fault with a higher id is more recent
 
 
@@ -58,7 +58,7 @@ class Tuner:
 
         Return None if the client has no tuning, or has an active fault that it injected more recently.
         """
-        own = [index for index, tuning in enumerate(self._tunings) if tuning.by == client_name]
+        own = [index for index, tuning in enumerate(self._tunings) if tuning.client_name == client_name]
         fault = self._world.leases.newest_of(client_name)
         if not own or (fault is not None and fault.id > self._tunings[own[-1]].newest_fault):
             return None
@@ -100,4 +100,4 @@ class Tuner:
     def _retune_nodes(self, policy: Policy) -> None:
         self._world.policy = policy
         for host in self._world.hosts.values():
-            host.post(Retune(policy.gossip, policy.detect))
+            host.deliver(Retune(policy.gossip, policy.detect))

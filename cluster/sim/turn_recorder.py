@@ -159,15 +159,15 @@ class TurnRecorder:
         tracer = self._nodes[self._host.node].gossip_tracer
         self._gossip_reports = tracer.reports(self._input, effects, self._now + self._ahead_us)
 
-    def keep_unread_message(self, host: Host) -> None:
+    def note_input_queued(self, host: Host) -> None:
         """Note that the arriving input is queued until `host` resumes."""
         self._nodes[host.node].queued.append(self._number)
 
-    def open_unread_message(self, host: Host) -> None:
+    def note_input_dequeued(self, host: Host) -> None:
         """Note that the resumed `host` is about to handle its oldest queued input."""
         self._dequeued_input = self._nodes[host.node].queued.popleft()
 
-    def lose_unread_messages(self, host: Host) -> None:
+    def record_queued_inputs_lost(self, host: Host) -> None:
         """Record the queued messages of a crashed process as lost."""
         self.flush()
         queued = self._nodes[host.node].queued
@@ -193,9 +193,9 @@ class TurnRecorder:
         )
         self._sent.append(SentMessage(number, self._step, self._now, link.source.node, link.target.node, kind, message))
 
-    def message_lost_on_arrival(self, link: Link, *, by_hand: bool) -> None:
-        """Record the loss of the arriving message. `by_hand` means that the user dropped it."""
-        if by_hand:
+    def message_lost_on_arrival(self, link: Link, *, dropped_by_user: bool) -> None:
+        """Record the loss of the arriving message. `dropped_by_user` is set for the debugger's `drop` command."""
+        if dropped_by_user:
             why = "dropped"
         elif link.cut:
             why = "cut"

@@ -118,6 +118,7 @@ class World:
         heappush(self.heap, (self.now + delay_us, self.order, callback, argument))
 
     def next_token(self) -> int:
+        """Return a new id for a client request, by which its response is routed."""
         self._tokens += 1
         return self._tokens
 
@@ -134,7 +135,7 @@ class World:
                 done += 1
                 callback(argument)
         except InvariantViolation as error:
-            raise ViolationFound(Violation(error.law, self.now, error.evidence)) from error
+            raise ViolationFound(Violation(error.invariant, self.now, error.evidence)) from error
         except CorruptLog as error:
             raise ViolationFound(Violation("what a disk holds can be read back", self.now, str(error))) from error
         finally:
@@ -387,6 +388,7 @@ class World:
             self.end_lease(number, "expired")
 
     def end_lease(self, number: int, reason: str) -> None:
+        """End the active fault with the id `number`."""
         lease = self.leases.end(number)
         self.checker.emit(self.record_event(FaultEnded(self.now, number, reason, lease.residue)))
         self._apply_leases(lease)

@@ -71,12 +71,12 @@ class Totals(msgspec.Struct):
     virtual_us: Micros = 0
     wall_s: float = 0.0
     violating: int = 0  # seeds with a violation
-    unjudged: int = 0  # seeds whose client history could not be fully checked
+    unchecked: int = 0  # seeds whose client history could not be fully checked
     exercised: RunCounters = msgspec.field(default_factory=RunCounters)
     failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
     interrupted: bool = False
-    trouble: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
+    error_message: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
     refused: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     lines: list[LineResult] = []  # the results of the script's lines in all seeds
     gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
@@ -86,15 +86,15 @@ class Totals(msgspec.Struct):
         """One of "violated", "unknown", "vacuous" and "good", in this order of precedence."""
         code = self.derive_verdict().code
         if code is ExitCode.UNKNOWN:
-            return "vacuous" if self.vacuous and not self.unjudged else "unknown"
+            return "vacuous" if self.vacuous and not self.unchecked else "unknown"
         return "violated" if code is ExitCode.VIOLATION else "good"
 
     def derive_verdict(self) -> RunVerdict:
         """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
         unknown = ""
-        if self.unjudged:
+        if self.unchecked:
             unknown = (
-                f"the client history of {self.unjudged} seed{'s' * (self.unjudged != 1)} could not be fully checked"
+                f"the client history of {self.unchecked} seed{'s' * (self.unchecked != 1)} could not be fully checked"
             )
         elif self.vacuous:
             unknown = "VACUOUS: no leader was elected or no write was acknowledged, so the run proves nothing"
@@ -115,7 +115,7 @@ class Totals(msgspec.Struct):
         self.virtual_us += outcome.virtual_us
         self.exercised.add(outcome.exercised)
         self.violating += outcome.violation is not None
-        self.unjudged += bool(outcome.unjudged)
+        self.unchecked += bool(outcome.unchecked_reason)
         self.refused.update(outcome.refused)
         self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
         self.lines = self.lines or [LineResult(result.line) for result in outcome.lines]
@@ -203,8 +203,8 @@ def sweep(
     """Run the seeds from `first` to `last` inclusive, and shrink failures with at most `shrink_runs` runs each.
 
     `stop_after` ends the sweep after that many failing seeds (0: never). `script` is the source of `template.script`,
-    for its line numbers. `KeyboardInterrupt` sets `interrupted` in the result. `EnvironmentFailed` also sets `trouble`,
-    or propagates if no seed has finished.
+    for its line numbers. `KeyboardInterrupt` sets `interrupted` in the result. `EnvironmentFailed` also sets
+    `error_message`, or propagates if no seed has finished.
     """
     began_s = time.monotonic()
     totals = Totals()
@@ -228,7 +228,7 @@ def sweep(
         if not totals.seeds:
             raise
         totals.interrupted = True
-        totals.trouble = str(error)
+        totals.error_message = str(error)
     totals.trace_hash = hashes.hexdigest()
     totals.failures = [Failure(outcome, outcome) for outcome in failing]
     if not totals.interrupted:

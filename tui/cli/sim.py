@@ -250,7 +250,7 @@ def _exit_status(totals: Totals, seeds: int) -> tuple[int, str]:
         verdict = totals.derive_verdict()
         return int(verdict.code), verdict.reason
     progress = f"interrupted after {totals.seeds:,} of {seeds:,} seeds"
-    return (ENVIRONMENT, f"{totals.trouble}: {progress}") if totals.trouble else (INTERRUPTED, progress)
+    return (ENVIRONMENT, f"{totals.error_message}: {progress}") if totals.error_message else (INTERRUPTED, progress)
 
 
 def _write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:

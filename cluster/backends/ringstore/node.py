@@ -53,8 +53,8 @@ INBOX_MAX = 8_192
 class LiveNode:
     """A running ring store node, which reports to the incident runner through `send_to_runner`.
 
-    The node's `Transport` calls `peer` and `gossip` with incoming messages. `on_fatal_error` receives any exception
-    that a step raises.
+    The node's `Transport` calls `add_peer_messages` and `add_gossip` with incoming messages. `on_fatal_error` receives
+    any exception that a step raises.
     """
 
     def __init__(
@@ -112,14 +112,14 @@ class LiveNode:
 
     # ---- input --------------------------------------------------------------------------------------------------
 
-    def peer(self, sender: NodeId, messages: Sequence[Message]) -> None:
+    def add_peer_messages(self, sender: NodeId, messages: Sequence[Message]) -> None:
         """Queue peer messages, dropping any beyond `INBOX_MAX`. The sender then times out as for a dead node."""
         self._waiting_inputs.extend(
             [MessageReceived(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
         )
         self.wake()
 
-    def gossip(self, sender: NodeId, message: GossipMessage) -> None:
+    def add_gossip(self, sender: NodeId, message: GossipMessage) -> None:
         """Queue a gossip datagram, or drop it if the inbox is full."""
         if len(self._datagrams) < INBOX_MAX:
             self._datagrams.append(FromGossip(sender, message))
@@ -224,13 +224,13 @@ class LiveNode:
 
 
 class ClientSession:
-    """The node's side of one client connection. The listener calls `bodies`, `paused` and `lost` on socket events."""
+    """The node's side of one client connection. It implements the listener's `Session` protocol."""
 
     def __init__(self, node: LiveNode, transport: asyncio.Transport) -> None:
         self._node = node
         self._transport = transport
 
-    def bodies(self, bodies: list[bytes]) -> None:
+    def on_frames(self, bodies: list[bytes]) -> None:
         """Decode received frame bodies and pass the requests to the node."""
         for message in REQUEST.decode_bodies(bodies):
             self._node.on_request(self, message.id, message.request)
@@ -239,13 +239,13 @@ class ClientSession:
         if not self._transport.is_closing():
             self._transport.write(REPLY.encode(reply))
 
-    def paused(self, paused: bool) -> None:
+    def on_backpressure(self, paused: bool) -> None:
         """Apply backpressure: stop reading requests while the client is not reading its responses."""
         if paused:
             self._transport.pause_reading()
         else:
             self._transport.resume_reading()
 
-    def lost(self) -> None:
+    def on_disconnect(self) -> None:
         """Handle the loss of the connection."""
         self._node.drop_client(self)

@@ -19,7 +19,7 @@ STEP_DOWN_TIMEOUTS = 4
 class CheckQuorum(Monitor):
     """Reports a node that is still leader after `STEP_DOWN_TIMEOUTS` election timeouts without a quorum."""
 
-    name = "leaders are heard"
+    name = "leaders are heard"  # the stored name; displayed as "check-quorum"
     needs_every_event = False
     reads_only_leaders = True
 

@@ -54,7 +54,7 @@ class CommitDurability(Monitor):
             LogTruncated: self._on_log_truncated,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
-            LabOpened: self._disks_at_start.opened,
+            LabOpened: self._disks_at_start.on_lab_opened,
             ProcessChanged: self._on_process_changed,
         }
 
@@ -125,7 +125,7 @@ class CommitDurability(Monitor):
         return None
 
     def _on_process_changed(self, event: ProcessChanged) -> Violation | None:
-        return self._report_missing_entries(event.at_us, self._disks_at_start.ended(event))
+        return self._report_missing_entries(event.at_us, self._disks_at_start.on_process_changed(event))
 
     def _report_missing_entries(self, at_us: Micros, missing: MissingEntries | None) -> Violation | None:
         return None if missing is None else self._violated(at_us, missing.evidence, *missing.observations)
@@ -141,7 +141,7 @@ class CommitDurability(Monitor):
             self._states_before_restart[event.node] = former
             forget_oldest(self._states_before_restart, NODES_KEPT_MAX)
         self._applied.pop(event.node, None)
-        return self._report_missing_entries(event.at_us, self._disks_at_start.started(event))
+        return self._report_missing_entries(event.at_us, self._disks_at_start.on_node_ready(event))
 
     def _on_fault_began(self, event: FaultBegan) -> None:
         if event.kind == "wipe":

@@ -41,17 +41,17 @@ class CommittedAtStart:
         self._ready: list[NodeReady] = []
         self._committed_before_lab = (0, 0)  # (term, index) that the previous lab knew to be committed
 
-    def opened(self, event: LabOpened) -> None:
+    def on_lab_opened(self, event: LabOpened) -> None:
         """Start waiting for a report from every node of the lab."""
         self._awaited = set(event.nodes)
         self._ready = []
         self._committed_before_lab = (event.committed_term, event.committed)
 
-    def ended(self, event: ProcessChanged) -> MissingEntries | None:
+    def on_process_changed(self, event: ProcessChanged) -> MissingEntries | None:
         """Stop waiting for a node that exited. If it was the last, return any evidence of missing entries."""
         return self._node_reported(event.node) if event.state == "down" else None
 
-    def started(self, event: NodeReady) -> MissingEntries | None:
+    def on_node_ready(self, event: NodeReady) -> MissingEntries | None:
         """Record a node's recovered log. If it was the last to report, return any evidence of missing entries."""
         if event.node in self._awaited:
             self._ready.append(event)

@@ -17,7 +17,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import NodeState, TermRun
 
 
-class _Beginning(msgspec.Struct, frozen=True):
+class _TermStart(msgspec.Struct, frozen=True):
     """The start of a term's entries: at `index`, after an entry of `after_term` (or 0), as first reported by `node`."""
 
     index: int
@@ -32,7 +32,7 @@ class LogMatching(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._beginnings: dict[int, _Beginning] = {}
+        self._beginnings: dict[int, _TermStart] = {}
         self._last_runs_checked: dict[NodeId, tuple[TermRun, ...]] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
@@ -59,7 +59,7 @@ class LogMatching(Monitor):
     def _check_run_beginning(self, event: NodeState, run: TermRun, after_term: int) -> Violation | None:
         known = self._beginnings.get(run.term)
         if known is None:
-            self._beginnings[run.term] = _Beginning(run.first_index, after_term, event.node, event.at_us)
+            self._beginnings[run.term] = _TermStart(run.first_index, after_term, event.node, event.at_us)
             forget_oldest(self._beginnings, TERMS_MAX)
             return None
         if (known.index, known.after_term) == (run.first_index, after_term):
@@ -73,7 +73,7 @@ class LogMatching(Monitor):
         return self._violation_of_difference(event, run, known, f"starts at {run.first_index} or before")
 
     def _violation_of_difference(
-        self, event: NodeState, run: TermRun, known: _Beginning, run_description: str
+        self, event: NodeState, run: TermRun, known: _TermStart, run_description: str
     ) -> Violation:
         return self._violated(
             event.at_us,

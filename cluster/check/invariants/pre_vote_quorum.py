@@ -27,7 +27,7 @@ UNREPORTED_US: Micros = SECOND
 class PreVoteQuorum(Monitor):
     """Checks each election against the reported pre-votes. Elections for a leadership transfer are exempt."""
 
-    name = "terms begin with leave"
+    name = "terms begin with leave"  # the stored name; displayed as "pre-vote quorum"
 
     def __init__(self) -> None:
         super().__init__()

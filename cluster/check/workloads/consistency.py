@@ -1,4 +1,7 @@
-"""Transactional consistency models, and the anomalies that each one prohibits (Adya 1999; Cerone & Gotsman 2016)."""
+"""Transactional consistency models, and the anomalies that each one prohibits (Adya 1999; Cerone & Gotsman 2016).
+
+The `txn` package defines the cycle anomalies, from G0 to G2.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
 """Checks an eventually consistent counter.
 
-The only anomaly is `wrong-total`: a final read is not the sum of the acknowledged adds and a subset of the indefinite
-ones. An add that is acknowledged after the first final read began counts as indefinite.
+The only anomaly is `wrong-total`: a final read (see `final_reads`) is not the sum of the acknowledged adds and a subset
+of the *indefinite* ones, which may or may not have taken effect. An add that is acknowledged after the first final read
+began counts as indefinite.
 """
 
 from __future__ import annotations
@@ -54,6 +55,7 @@ def _build_bitset(magnitudes: Sequence[int]) -> int:
 
 
 def check_grow_only_counter(operations: Sequence[Operation]) -> Result:
+    """Check a counter whose adds must not be negative."""
     for operation in operations:
         if operation.f == "add" and _parse_integer(operation.value, operation.line, "delta") < 0:
             raise malformed_value(operation.line, "delta", operation.value, "at least 0, or the pn-counter workload")
@@ -75,7 +77,7 @@ def check_counter(operations: Sequence[Operation]) -> Result:
 
     sums = SubsetSums(indefinite)
     log = AnomalyLog()
-    doubt = final.doubt
+    doubt = final.inconclusive_reason
     for read in final.reads:
         total = _parse_integer(read.result, read.completion_line, "read result")
         is_possible = sums.contains(total - acknowledged)

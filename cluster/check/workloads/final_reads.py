@@ -1,4 +1,4 @@
-"""Selects the reads that must show the converged state of an eventually consistent set or counter.
+"""Selects the *final reads*: those that must show the converged state of an eventually consistent set or counter.
 
 Any other read may be arbitrarily stale, so it cannot prove that a write was lost.
 """
@@ -13,10 +13,10 @@ from cluster.check.workloads.result import Reason
 
 
 class FinalReads(NamedTuple):
-    """Successful final reads in invocation order, and the reason if they cannot show that the history is valid."""
+    """The successful final reads in invocation order. `inconclusive_reason` is set if they cannot prove validity."""
 
     reads: list[Operation]
-    doubt: Reason | None
+    inconclusive_reason: Reason | None
 
 
 def select_final_reads(reads: Sequence[Operation], writes: Sequence[Operation]) -> FinalReads:

@@ -1,5 +1,7 @@
 """Client operations with JSON values, and the pairing of invocations with their completions.
 
+An operation is *indefinite* if its outcome is `info`: it may or may not have taken effect.
+
 The values are those that Maelstrom and Jepsen write. An array may be a list or a tuple.
 
     workload         f                       invocation value        value of an `ok` completion

@@ -71,10 +71,10 @@ class _LogChecker:
             "acknowledged": len(self._acknowledged),
             "unpolled": sum(record[:3] not in self._polled for record in self._acknowledged),
         }
-        doubt = Reason.INDEFINITE_POLL if has_doubtful_loss else self._find_vacuity()
+        doubt = Reason.INDEFINITE_POLL if has_doubtful_loss else self._find_vacuous_reason()
         return build_result(self._log.anomalies(), doubt, metrics)
 
-    def _find_vacuity(self) -> Reason | None:
+    def _find_vacuous_reason(self) -> Reason | None:
         if not self._acknowledged and not self._polled:
             return Reason.NO_WRITE
         last_send = max((record.operation.invoked_at for record in self._acknowledged), default=0)

@@ -34,7 +34,7 @@ class Reason(StrEnum):
 
 
 class Basis(StrEnum):
-    """The reason why one value of a key is known to precede another."""
+    """How one value of a key is known to precede another. "The evidence" is the transaction `Dependency.evidence`."""
 
     LIST_ORDER = "list-order"  # the evidence read a list that has both elements
     NOT_IN_LIST = "not-in-list"  # the evidence read a list that has only the earlier element
@@ -107,7 +107,7 @@ _VACUOUS_REASONS = (Reason.NO_SUCCESS, Reason.NO_WRITE, Reason.NO_READ, Reason.N
 def build_result(
     anomalies: Sequence[Anomaly], reason: Reason | None = None, metrics: dict[str, int | float] | None = None
 ) -> Result:
-    """Derive the verdict. A proven anomaly takes precedence over a `reason` for doubt."""
+    """Derive the verdict. An anomaly takes precedence over a `reason` for an unknown or vacuous verdict."""
     if anomalies:
         return Result(Verdict.INVALID, tuple(anomalies), metrics=metrics or {})
     if reason is None:

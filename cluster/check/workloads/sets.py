@@ -50,7 +50,7 @@ def check_set(operations: Sequence[Operation]) -> Result:
         "final_reads": len(final.reads),
         **_measure_propagation(stable, known, stale),
     }
-    return build_result([*_report_lost(lost, known), *log.anomalies()], final.doubt, metrics)
+    return build_result([*_report_lost(lost, known), *log.anomalies()], final.inconclusive_reason, metrics)
 
 
 def _read_elements(read: Operation) -> tuple[Hashable, ...]:

@@ -1,4 +1,7 @@
-"""Equality, validation and display of the JSON values in a history."""
+"""Equality, validation and display of the JSON values in a history.
+
+A value's *identity* is a hashable stand-in for it, so that arrays and objects can be dictionary keys and set members.
+"""
 
 from __future__ import annotations
 

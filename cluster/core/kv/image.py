@@ -33,7 +33,7 @@ class Counters(msgspec.Struct, frozen=True, array_like=True):
     time_us: Micros
     compacted: int
     dropped: int  # the number of changes that compaction has discarded
-    weight_due: int  # the store size, in characters, that triggers the next automatic compaction
+    compact_at_chars: int  # the store size, in characters, that triggers the next automatic compaction
 
 
 class LeaseImage(msgspec.Struct, frozen=True, array_like=True):
@@ -54,10 +54,11 @@ class SessionImage(msgspec.Struct, frozen=True, array_like=True):
     replies: tuple[tuple[int, Reply], ...]
 
     @classmethod
-    def of(cls, session: int, state: Session) -> SessionImage:
+    def from_session(cls, session: int, state: Session) -> SessionImage:
         return cls(session, state.active_us, state.active_index, state.unanswered, tuple(sorted(state.replies.items())))
 
     def state(self) -> Session:
+        """Restore the session that this image describes."""
         chars = sum(reply_chars(reply) for _, reply in self.replies)
         return Session(self.active_us, self.active_index, self.unanswered, dict(self.replies), chars)
 

@@ -207,6 +207,7 @@ class Unwatch(msgspec.Struct, frozen=True, array_like=True, tag="unwatch", gc=Fa
 
 Read = Get | Scan | Range | TimeToLive
 SessionWrite = OpenSession | KeepSession | CloseSession | InSession
+# The operations that go through the Raft log.
 Submitted = Write | Compact | SessionWrite
 WatchRequest = Watch | Acknowledge | Unwatch
 Operation = Read | Submitted | WatchRequest
@@ -291,10 +292,14 @@ class Leased(msgspec.Struct, frozen=True, array_like=True, tag="leased", gc=Fals
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened", gc=False):
+    """The result of `OpenSession`: the id of the new session."""
+
     session: int
 
 
 class Deleted(msgspec.Struct, frozen=True, array_like=True, tag="deleted", gc=False):
+    """The result of a deletion: the number of keys that were deleted."""
+
     count: int
 
 

@@ -284,7 +284,7 @@ class Store(Keyspace):
             tuple(self.base()),
             tuple(history.changes),
             tuple(image.LeaseImage(lease, state.ttl_us, state.deadline_us) for lease, state in self.leases.items()),
-            tuple(image.SessionImage.of(session, state) for session, state in self.sessions.items()),
+            tuple(image.SessionImage.from_session(session, state) for session, state in self.sessions.items()),
         )
 
     def _restore_image(self, snapshot: image.Image) -> None:
@@ -294,7 +294,7 @@ class Store(Keyspace):
         self.revision = counters.revision
         self.digest = counters.digest
         self.time_us = counters.time_us
-        self._compact_at_chars = counters.weight_due
+        self._compact_at_chars = counters.compact_at_chars
         history.compacted = counters.compacted
         history.dropped = counters.dropped
         for lease in snapshot.leases:

@@ -37,7 +37,7 @@ class Watcher(msgspec.Struct):
     revision: int  # the start revision
     next: int  # the number of the next change to scan
     credit: int = CREDIT
-    starved: int | None = None  # the store's revision when the credit ran out
+    out_of_credit_revision: int | None = None  # the store's revision when the credit ran out
 
 
 class WatchReply(msgspec.Struct, frozen=True):
@@ -71,7 +71,7 @@ class Watches:
         watcher = self._watchers.get(token)
         if watcher is not None:
             watcher.credit = min(CREDIT, watcher.credit + max(0, batches))
-            watcher.starved = None if watcher.credit else watcher.starved
+            watcher.out_of_credit_revision = None if watcher.credit else watcher.out_of_credit_revision
 
     def close(self, token: int, store: Keyspace) -> list[WatchReply]:
         """End a watch at its client's request, and return the final reply if the watch existed."""
@@ -101,7 +101,7 @@ class Watches:
                 watcher.credit -= 1
                 yield Reply("ok", None, store.revision, body=Changes(tuple(batch)))
         if not watcher.credit:
-            watcher.starved = store.revision
+            watcher.out_of_credit_revision = store.revision
 
 
 def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
@@ -123,6 +123,9 @@ def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
 
 def _cancel_reason(watcher: Watcher, store: Keyspace) -> str:
     """Return the reason to cancel a watcher that is too slow or whose next change is compacted, otherwise ""."""
-    if watcher.starved is not None and store.revision - watcher.starved > LAG_REVISIONS_MAX:
+    if (
+        watcher.out_of_credit_revision is not None
+        and store.revision - watcher.out_of_credit_revision > LAG_REVISIONS_MAX
+    ):
         return SLOW_WATCHER
     return COMPACTED if watcher.next < store.history.dropped else ""

@@ -20,12 +20,12 @@ class PendingWrite(msgspec.Struct, gc=False):
     Attributes:
         token: The number that identifies the write.
         since_us: The time at which the write was submitted.
-        covers: The log index up to which the log is durable once the write completes.
+        last_index: The log index up to which the log is durable once the write completes.
     """
 
     token: int
     since_us: Micros
-    covers: int
+    last_index: int
 
 
 class HeldMessage(msgspec.Struct, frozen=True, gc=False):
@@ -37,11 +37,11 @@ class HeldMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class DeferredMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message that must not be sent until the log is durable up to index `promises`."""
+    """A message that must not be sent until the log is durable up to index `required_index`."""
 
     to: NodeId
     message: RaftMessage
-    promises: int
+    required_index: int
 
 
 class ReadRound(msgspec.Struct, frozen=True, gc=False):
@@ -61,25 +61,25 @@ class SnapshotStream(msgspec.Struct):
     Attributes:
         sent: The number of bytes sent.
         held: The number of bytes that the follower has acknowledged.
-        asked_seq: The sequence number of the latest heartbeat.
-        asked_sent: The value of `sent` at that heartbeat. A response with a lower offset means that a chunk was lost.
+        heartbeat_seq: The sequence number of the latest heartbeat.
+        sent_at_heartbeat: The value of `sent` at that heartbeat. A lower offset in the response means a lost chunk.
     """
 
     snapshot: Snapshot
     sent: int = 0
     held: int = 0
-    asked_seq: int = 0
-    asked_sent: int = 0
+    heartbeat_seq: int = 0
+    sent_at_heartbeat: int = 0
 
     def record_heartbeat(self, seq: int) -> None:
         """Record that heartbeat `seq` requested the follower's offset."""
-        self.asked_seq = seq
-        self.asked_sent = self.sent
+        self.heartbeat_seq = seq
+        self.sent_at_heartbeat = self.sent
 
     def record_response(self, held: int, seq: int) -> None:
-        """Record the follower's offset, and resume from it if a chunk was lost."""
+        """Record that the follower has `held` bytes, and resume from that offset if a chunk was lost."""
         self.held = held
-        if held > self.sent or (seq >= self.asked_seq and held < self.asked_sent):
+        if held > self.sent or (seq >= self.heartbeat_seq and held < self.sent_at_heartbeat):
             self.sent = held
 
     def next_chunk(self) -> tuple[int, bytes] | None:

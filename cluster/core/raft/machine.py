@@ -148,7 +148,10 @@ class Raft:
         return self.due_us
 
     def check(self, wish: ChangeMembership | TransferLeadership) -> None:
-        """Raise `UsageError` if the request is invalid, or `TemporarilyUnavailable` if a retry may succeed."""
+        """Validate the request `wish` without executing it.
+
+        Raise `UsageError` if it is invalid, or `TemporarilyUnavailable` if a retry may succeed.
+        """
         check_request(self.state, wish)
 
     # ---- read-only accessors -------------------------------------------------------------------------------------
@@ -389,7 +392,7 @@ def _send_or_defer(s: RaftState, ready: Ready) -> None:
     """Send each deferred message whose entries are durable, and hold the others until their write completes."""
     storage = s.storage
     for deferred in s.deferred:
-        token = storage.token_for_durable(deferred.promises)
+        token = storage.token_for_durable(deferred.required_index)
         if token:
             storage.hold(token, deferred.to, deferred.message)
         else:

@@ -18,13 +18,13 @@ class RoleEvent(StrEnum):
     SILENCE_UNASKED = "election_timeout_without_pre_vote"  # starts an election directly
     PRE_WON = "pre_vote_won"
     WON = "election_won"
-    REFUSED = "election_lost"
+    REFUSED = "election_lost"  # a majority rejected the vote or pre-vote request
     LEADER_HEARD = "leader_discovered"
     HIGHER_TERM = "higher_term"
-    HANDED_OVER = "leadership_transfer"
+    HANDED_OVER = "leadership_transfer"  # the node received `TimeoutNow`
     QUORUM_LOST = "quorum_lost"
     STORAGE_STALLED = "storage_stalled"
-    DEPARTED = "removed"
+    DEPARTED = "removed"  # a membership change removed this leader from the voters
 
 
 F = Role.FOLLOWER

@@ -44,10 +44,10 @@ class WriteTracker:
         self.writes: deque[PendingWrite] = deque()
         self._held: deque[HeldMessage] = deque(maxlen=HELD_MAX)
 
-    def submit(self, hard: HardState | None, covers: int, now: Micros) -> int:
-        """Register a write that covers the log up to index `covers`, and return its token."""
+    def submit(self, hard: HardState | None, last_index: int, now: Micros) -> int:
+        """Register a write that covers the log up to index `last_index`, and return its token."""
         self._last_token += 1
-        self.writes.append(PendingWrite(self._last_token, now, covers))
+        self.writes.append(PendingWrite(self._last_token, now, last_index))
         if hard is not None:
             self.submitted_hard_state = hard
             self._hard_state_token = self._last_token
@@ -58,7 +58,7 @@ class WriteTracker:
         """Record that the log was truncated at `from_index`, so that replacement entries do not count as durable."""
         self.durable_index = min(self.durable_index, from_index - 1)
         for write in self.writes:
-            write.covers = min(write.covers, from_index - 1)
+            write.last_index = min(write.last_index, from_index - 1)
 
     def complete(self, token: int) -> list[HeldMessage]:
         """Mark the writes up to `token` as durable, and return the messages that waited for them, oldest first."""
@@ -67,8 +67,8 @@ class WriteTracker:
         while writes and writes[0].token <= token:
             write = writes.popleft()
             self._durable_token = write.token
-            if write.covers > self.durable_index:
-                self.durable_index = write.covers
+            if write.last_index > self.durable_index:
+                self.durable_index = write.last_index
         self.hard_state_durable = self._hard_state_token <= self._durable_token
         released = [message for message in held if message.token <= token] if held else []
         if len(released) == len(held):
@@ -90,7 +90,7 @@ class WriteTracker:
         if index <= self.durable_index:
             return token
         for write in self.writes:
-            if write.covers >= index:
+            if write.last_index >= index:
                 return write.token if write.token > token else token
         return self._last_token
 

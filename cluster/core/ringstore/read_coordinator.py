@@ -32,17 +32,17 @@ OFF = "off"
 
 
 class PendingRead(msgspec.Struct):
-    """A read in flight. `token` routes the reply to the client, and `need` is what the consistency level requires."""
+    """A read in flight. `token` routes the reply to the client, and `required` follows from its consistency level."""
 
     token: int
     read: Read
-    need: RequiredResponses
+    required: RequiredResponses
     contacted: list[NodeId]  # the replicas that were queried first
-    rest: list[NodeId]  # the replicas held in reserve for a speculative retry
+    reserve: list[NodeId]  # the replicas held in reserve for a speculative retry
     digests: dict[NodeId, int] = {}  # from every replica that has responded, in order
     rows: dict[NodeId, Row] = {}  # from the replicas that sent their cells
     deciding: tuple[NodeId, ...] = ()  # the first responders that satisfied the consistency level
-    answer: Row = {}  # the result, once it is known
+    result: Row = {}  # the result, once it is known
     repairs: dict[int, NodeId] = {}  # unacknowledged read repairs: message id -> replica
 
 
@@ -137,11 +137,11 @@ class ReadCoordinator:
 
     def _resolve_if_level_met(self, id: int, pending_read: PendingRead) -> None:
         """Resolve the read once the consistency level is met: use the row if the digests match, or else merge rows."""
-        if pending_read.answer or pending_read.repairs:
+        if pending_read.result or pending_read.repairs:
             return
         if not pending_read.deciding:
             responders = tuple(pending_read.digests)
-            if not pending_read.need.is_met_by(map(self._state.placement.dc_of, responders)):
+            if not pending_read.required.is_met_by(map(self._state.placement.dc_of, responders)):
                 return
             pending_read.deciding = responders
         if len({pending_read.digests[node] for node in pending_read.deciding}) > 1:
@@ -164,7 +164,7 @@ class ReadCoordinator:
 
     def _set_result(self, id: int, pending_read: PendingRead, result: Row) -> None:
         """Set the result and start read repair. Reply immediately unless a blocking repair is outstanding."""
-        pending_read.answer = result
+        pending_read.result = result
         if self._state.policy.read_repair != OFF:
             self._repair(id, pending_read)
         if not pending_read.repairs:
@@ -178,10 +178,10 @@ class ReadCoordinator:
         """Send the deciding replicas the cells that they lack, and pending replicas the whole row. Store no hints."""
         state = self._state
         # A replica that sent only a digest already has the result.
-        rows_by_node = {node: pending_read.rows.get(node, pending_read.answer) for node in pending_read.deciding}
+        rows_by_node = {node: pending_read.rows.get(node, pending_read.result) for node in pending_read.deciding}
         rows_by_node |= dict.fromkeys(self._pending_replicas_to_repair(pending_read.read), EMPTY)
         for node, row in rows_by_node.items():
-            if missing := newer_cells(row, pending_read.answer):
+            if missing := newer_cells(row, pending_read.result):
                 repair = state.next_id()
                 state.send(node, Mutate(repair, pending_read.read.key, missing, "repair"))
                 state.trace("read.repair", key=pending_read.read.key, to=node)
@@ -202,7 +202,7 @@ class ReadCoordinator:
         del self._pending_reads[id]
         columns = pending_read.read.columns
         cells: dict[str, Cell] = {
-            name: cell for name, cell in pending_read.answer.items() if not columns or name in columns
+            name: cell for name, cell in pending_read.result.items() if not columns or name in columns
         }
         if pending_read.token != NO_CLIENT:
             self._state.reply(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.deciding))
@@ -215,9 +215,9 @@ class ReadCoordinator:
         pending_read = self._pending_reads.get(id)
         if pending_read is None or pending_read.deciding:
             return
-        for node in pending_read.rest:
+        for node in pending_read.reserve:
             self._state.send(node, Fetch(id, pending_read.read.key))
-        pending_read.rest = []
+        pending_read.reserve = []
 
     def _on_timeout(self, id: int) -> None:
         """Fail the read if it is still pending."""

@@ -62,7 +62,7 @@ class SeedsDiscovered(msgspec.Struct, frozen=True):
 
 
 class RangesStreamed(msgspec.Struct, frozen=True):
-    """`author` has streamed all the ranges that it gains from the removal of `node`."""
+    """The node `author` has streamed all the ranges that it gains from the removal of `node`."""
 
     author: NodeId
     node: NodeId

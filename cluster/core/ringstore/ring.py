@@ -22,7 +22,9 @@ class MemberStatus(IntEnum):
     """A node's status in the ring, in lifecycle order."""
 
     JOINING = 1  # receives writes as a pending replica, but serves no reads
-    FILLED = 2  # serves reads; the replica that it displaces still receives writes, for readers with a stale ring
+    # Has streamed its ranges and serves reads. The replica that it displaces still receives writes, because
+    # a coordinator with a stale ring may read from that replica.
+    FILLED = 2
     NORMAL = 3
     LEAVING = 4  # still owns its ranges, while its successors already receive writes
     REMOVING = 5  # is being removed by another node; still owns its ranges, but is treated as down

@@ -33,13 +33,13 @@ class ShadowRound:
     """One node's shadow round, starting from the `ring` saved on its disk.
 
     Attributes:
-        up: Whether the node may start serving.
-        found: The ring that a serving peer reported, if any.
+        may_serve: Whether the node may start serving.
+        peer_ring: The ring that a serving peer reported, if any.
     """
 
     def __init__(self, node: NodeId, ring: Ring, seeds: Iterable[NodeId], policy: RingstorePolicy) -> None:
-        self.up = False
-        self.found: Ring = {}
+        self.may_serve = False
+        self.peer_ring: Ring = {}
         self._node = node
         self._policy = policy
         self._members = tuple(
@@ -90,7 +90,7 @@ class ShadowRound:
         if self._is_finished:
             return effects
         if isinstance(message, ShadowResponse) and message.live:
-            self.found = message.ring
+            self.peer_ring = message.ring
             return self._start_serving(f"{sender} serves")
         if isinstance(message, ShadowRequest):
             effects.append(Send(sender, ShadowResponse(False)))
@@ -123,5 +123,5 @@ class ShadowRound:
         return [Trace("gave_up", {"seeds": list(self._seeds)}), GaveUp(self._seeds)]
 
     def _start_serving(self, reason: str) -> list[Send | Trace | GaveUp]:
-        self.up = self._is_finished = True
+        self.may_serve = self._is_finished = True
         return [Trace("up", {"why": reason})]

@@ -26,16 +26,16 @@ class RangeTransfer(msgspec.Struct):
 
     Attributes:
         span: The token bounds of the range: start (exclusive) and end (inclusive).
-        enough: The minimum number of replicas that must finish.
-        then: The completion callback.
+        replicas_required: The minimum number of replicas that must finish.
+        on_complete: The completion callback.
         after: For each source replica, the last key received.
         done: The replicas that have sent their last page.
         rows: The number of rows received.
     """
 
     span: tuple[int, int]
-    enough: int
-    then: Callable[[], None]
+    replicas_required: int
+    on_complete: Callable[[], None]
     after: dict[NodeId, str]
     done: set[NodeId] = set()
     rows: int = 0
@@ -96,7 +96,11 @@ class Streams:
     def _finish_if_complete(self, id: int, transfer: RangeTransfer) -> None:
         """Finish the transfer if all live replicas, and at least the minimum number, have sent their last page."""
         waiting = [node for node in transfer.after if node not in transfer.done and self._state.alive(node)]
-        if not waiting and len(transfer.done) >= transfer.enough and self._transfers.pop(id, None) is not None:
+        if (
+            not waiting
+            and len(transfer.done) >= transfer.replicas_required
+            and self._transfers.pop(id, None) is not None
+        ):
             self._state.trace("streamed", rows=transfer.rows)
             # Disk writes complete in order, so this empty write completes after all the rows.
-            self._state.persist(transfer.then)
+            self._state.persist(transfer.on_complete)

@@ -22,7 +22,7 @@ class TimestampGenerator:
 
     Attributes:
         offset_us: The measured lead of the wall clock over true time. Only the `NTP` clock subtracts it.
-        refused: The number of observed timestamps that were ignored for being too far in the future.
+        ignored_count: The number of observed timestamps that were ignored for being too far in the future.
     """
 
     def __init__(self, clock: str) -> None:
@@ -30,7 +30,7 @@ class TimestampGenerator:
         self._clock = clock
         self._last = 0
         self.offset_us: Micros = 0
-        self.refused = 0
+        self.ignored_count = 0
 
     def next(self, wall: Micros, after: int = 0) -> int:
         """Return a timestamp greater than all earlier ones and than `after`."""
@@ -43,6 +43,6 @@ class TimestampGenerator:
         if self._clock != HYBRID:
             return
         if stamp > wall + AHEAD_MAX_US:
-            self.refused += 1
+            self.ignored_count += 1
         else:
             self._last = max(self._last, stamp)

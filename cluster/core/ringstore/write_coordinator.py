@@ -29,20 +29,20 @@ class PendingWrite(msgspec.Struct):
 
     Attributes:
         token: The number that routes the reply to the client.
-        need: The acknowledgements that the consistency level requires.
-        silent: The replicas that have not responded yet.
+        required: The acknowledgements that the consistency level requires.
+        awaited: The replicas that have not responded yet.
         responded: The replicas that have acknowledged the write, in order.
-        answered: Whether the client has been sent a reply.
+        has_replied: Whether the client has been sent a reply.
     """
 
     token: int
     key: str
     cells: dict[str, Cell]
     stamp: int
-    need: RequiredResponses
-    silent: list[NodeId]
+    required: RequiredResponses
+    awaited: list[NodeId]
     responded: list[NodeId] = []
-    answered: bool = False
+    has_replied: bool = False
 
 
 class WriteCoordinator:
@@ -84,31 +84,31 @@ class WriteCoordinator:
         pending_write = self._pending_writes.get(id)
         if pending_write is None:
             return False
-        if sender in pending_write.silent:
-            pending_write.silent.remove(sender)
+        if sender in pending_write.awaited:
+            pending_write.awaited.remove(sender)
             pending_write.responded.append(sender)
-        if not pending_write.answered and pending_write.need.is_met_by(
+        if not pending_write.has_replied and pending_write.required.is_met_by(
             map(self._state.placement.dc_of, pending_write.responded)
         ):
             self._reply_to_client(
                 pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.responded))
             )
-        if not pending_write.silent:
+        if not pending_write.awaited:
             del self._pending_writes[id]
         return True
 
     def on_rejected(self, sender: NodeId, id: int) -> None:
         """Record a rejection. It counts as a response, so no hint is stored for that replica."""
         pending_write = self._pending_writes.get(id)
-        if pending_write is not None and sender in pending_write.silent:
-            pending_write.silent.remove(sender)
+        if pending_write is not None and sender in pending_write.awaited:
+            pending_write.awaited.remove(sender)
 
     def _on_timeout(self, id: int) -> None:
         """Reply "unknown" if the client is still waiting, and store hints for the replicas that did not respond."""
         pending_write = self._pending_writes.pop(id, None)
         if pending_write is None:
             return
-        if not pending_write.answered:
+        if not pending_write.has_replied:
             self._reply_to_client(
                 pending_write,
                 Reply(
@@ -118,10 +118,10 @@ class WriteCoordinator:
                     nodes=tuple(pending_write.responded),
                 ),
             )
-        for node in pending_write.silent:
+        for node in pending_write.awaited:
             self._hints.store(node, pending_write.key, pending_write.cells)
 
     def _reply_to_client(self, pending_write: PendingWrite, reply: Reply) -> None:
-        pending_write.answered = True
+        pending_write.has_replied = True
         self._state.reply(pending_write.token, reply)
         self._state.trace("write", key=pending_write.key, outcome=reply.outcome, acks=list(reply.nodes))

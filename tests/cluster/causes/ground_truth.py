@@ -128,7 +128,7 @@ def read_gossip(replica, previous):
 
 @dataclass
 class RealTurn:
-    """One call of `Host.take`."""
+    """One call of `Host.handle_input`."""
 
     step: int
     at_us: int
@@ -263,8 +263,8 @@ class GroundTruth:
             patch.setattr(owner, name, lambda *arguments: wrapper(original, *arguments))
 
         wrap(World, "run", self._run)
-        wrap(Host, "take", self._take)
-        wrap(Host, "post", self._post)
+        wrap(Host, "handle_input", self._take)
+        wrap(Host, "deliver", self._post)
         wrap(Link, "send", self._send)
         wrap(Link, "send_gossip", self._send)
         wrap(Disk, "submit", self._submit)

@@ -36,14 +36,14 @@ class Bench:
             for input in self.traps.take():
                 taken += [input.message if isinstance(input, FromPeer) else input]
         except BreakpointHit as stands:
-            taken.append(stands.caught)
+            taken.append(stands.report)
         return taken
 
 
 def _filled(*texts: str) -> Bench:
     bench = Bench(*texts)
-    bench.inbox.peer("n2", [BEAT])
-    bench.inbox.peer("n3", [ASKS, BEAT])
+    bench.inbox.add_peer_messages("n2", [BEAT])
+    bench.inbox.add_peer_messages("n3", [ASKS, BEAT])
     bench.inbox.mark_durable(7)
     bench.inbox.add_command("rumour", "hello")
     return bench
@@ -55,15 +55,15 @@ def test_earlier_messages_are_delivered_and_later_ones_wait_in_order() -> None:
     assert before == [Persisted(7), Order("rumour", "hello"), BEAT]
     assert (caught.node, caught.version, caught.sender, caught.message) == ("n1", 3, "n3", ASKS)
     assert bench.traps.is_stopped
-    bench.traps.resume(lose=False)
-    bench.inbox.peer("n2", [BEAT])
+    bench.traps.resume(drop_message=False)
+    bench.inbox.add_peer_messages("n2", [BEAT])
     assert bench.taken() == [ASKS, BEAT, BEAT], "it is not caught by the same message again"
 
 
 def test_only_the_message_at_the_breakpoint_can_be_dropped() -> None:
     bench = _filled("RequestVote")
     bench.taken()
-    bench.traps.resume(lose=True)
+    bench.traps.resume(drop_message=True)
     assert bench.taken() == [BEAT]
     assert bench.lost == [("n3", "n1", ASKS, "dropped", 0)]
 
@@ -84,5 +84,5 @@ def test_only_the_message_at_the_breakpoint_can_be_dropped() -> None:
 )
 def test_only_matching_messages_hit_the_breakpoint(text: str, stands: bool) -> None:
     bench = Bench(text)
-    bench.inbox.peer("n2", [BEAT])
+    bench.inbox.add_peer_messages("n2", [BEAT])
     assert (bench.taken() == [BEAT]) is not stands

@@ -149,7 +149,7 @@ async def test_urgent_events_are_queued_in_order(slow: tuple[ControlLink, Wire])
 async def test_dropped_safety_events_are_reported_at_the_gap(
     slow: tuple[ControlLink, Wire], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(control_module, "URGENT_MAX", 300)
+    monkeypatch.setattr(control_module, "QUEUED_EVENTS_MAX", 300)
     link, far_end = slow
     for index in range(310):
         link.queue_event(commit(index))

@@ -149,7 +149,7 @@ async def bench(monkeypatch: pytest.MonkeyPatch) -> Bench:
 
 async def test_pause_is_reported_to_the_replica_first(bench: Bench) -> None:
     bench.replica.due = START + 150 * MS
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=2 * SECOND)
     assert bench.replica.inputs == [Froze(2 * SECOND), FromPeer("n2", TimeoutNow(1)), Tick()]
     assert bench.did(ClockGap) == [ClockGap("n1", START + 2 * SECOND, 2 * SECOND)]
@@ -169,7 +169,7 @@ async def test_lab_freeze_leaves_no_gap_but_a_concurrent_pause_does(bench: Bench
 
 async def test_inputs_come_before_timers_on_a_busy_machine(bench: Bench) -> None:
     bench.replica.due = START + 50 * MS
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=90 * MS)
     assert bench.replica.inputs == [FromPeer("n2", TimeoutNow(1)), Tick()]
     assert bench.did(ClockGap) == []
@@ -188,7 +188,7 @@ async def test_synchronous_write_is_handled_in_the_same_step_after_sending(
 ) -> None:
     bench = Bench(monkeypatch)
     bench.around.quick_writes = 1
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=MS)
     assert bench.replica.inputs == [FromPeer("n2", TimeoutNow(1)), Persisted(7)]
     assert bench.around.done.index("flush") < bench.around.done.index("write")
@@ -197,7 +197,7 @@ async def test_synchronous_write_is_handled_in_the_same_step_after_sending(
 async def test_leader_under_load_does_not_wait_for_its_disk(bench: Bench) -> None:
     bench.around.quick_writes = 1
     bench.replica.proposals_waiting = driver_module.PROPOSALS_UNDER_LOAD
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=MS)
     assert "use_thread" in bench.around.done
     assert "write" not in bench.around.done
@@ -216,7 +216,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
         SendReply(99, Reply("ok")),
     ]
     bench.driver.state = lambda: "of a leader"  # type: ignore[method-assign,assignment,return-value]
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=1)
     assert bench.around.done == [
         persist,
@@ -233,7 +233,7 @@ async def test_replica_uses_skewed_time_and_telemetry_true_time(bench: Bench) ->
     bench.driver.apply(FaultPlan(1, (), (NodeFault("n1", skew_us=500 * MS, disk="slow", disk_delay_us=7),)))
     assert bench.did(FaultHeard) == [FaultHeard("n1", START, 1)]
     assert ("disk", "slow", 7) in bench.around.done
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=10)
     assert bench.replica.times[-1] == START + 500 * MS + 10
 
@@ -243,9 +243,9 @@ async def test_invariant_violation_is_reported_and_stops_the_driver(bench: Bench
         raise AssertionError("commit fell")
 
     bench.replica.handle = broken  # type: ignore[method-assign]
-    bench.driver.inbox.peer("n2", [TimeoutNow(1)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=1)
-    bench.driver.inbox.peer("n2", [TimeoutNow(2)])
+    bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(2)])
     bench.turn(after_us=1)
     assert [str(error) for error in bench.errors] == ["commit fell"]
     assert not bench.driver.started

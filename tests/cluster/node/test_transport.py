@@ -214,7 +214,7 @@ async def test_first_messages_to_an_unreached_peer_are_queued_and_the_rest_dropp
     for term in range(send_queue.FIRST_MESSAGES_MAX + 2):
         one.transport.send_peer("n2", TimeoutNow(term), 0)
         one.transport.flush()
-    assert one.transport.lost() == 2
+    assert one.transport.dropped_count() == 2
     two = await ports.start("n2")
     await two.until(lambda: len(two.heard) == send_queue.FIRST_MESSAGES_MAX)
     assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(send_queue.FIRST_MESSAGES_MAX)]
@@ -226,7 +226,7 @@ async def test_nothing_is_queued_for_a_lost_peer(ports: Ports) -> None:
     await ports.stop(two)
     await one.until(lambda: "n2" not in one.transport.connected())
     one.transport.send_peer("n2", TimeoutNow(1), 0)
-    assert one.transport.lost() == 1
+    assert one.transport.dropped_count() == 1
 
 
 async def test_stalled_peer_costs_bounded_memory(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:

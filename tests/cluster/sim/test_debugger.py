@@ -346,7 +346,7 @@ def test_why_violation_suggests_blame_outside_its_reasons() -> None:
         ("to 99999", "the run ends at step 3,0"),
         ("back", "'back 1' at step 0"),
         ("to 1h", "the run ends at "),
-        ("to violation", "no violation to analyze"),
+        ("to violation", "no invariant is violated"),
         ("to crash", "no match for 'crash'"),
         ("to m99999", "there is no message m99999"),
         ("why refused of n5", "no match for 'refused of n5'"),

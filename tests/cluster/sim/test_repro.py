@@ -199,7 +199,7 @@ def test_lost_worker_keeps_earlier_failures() -> None:
         raise EnvironmentFailed("a process was ended")
 
     totals = sweep(FAILING, 0, 99, engine)
-    assert (totals.interrupted, totals.trouble, totals.seeds) == (True, "a process was ended", SEEDS_PER_CHUNK)
+    assert (totals.interrupted, totals.error_message, totals.seeds) == (True, "a process was ended", SEEDS_PER_CHUNK)
     assert totals.violating == len(totals.failures) > 0
 
 

@@ -8,7 +8,7 @@ from cluster.sim.rng import SeededRng
 def test_known_stream_has_fixed_values() -> None:
     rng = SeededRng(7, "known", 1)
     assert [rng.randrange(1_000_000) for _ in range(5)] == [383127, 159132, 437016, 567496, 158914]
-    assert [rng.tailed_us(1_000) for _ in range(5)] == [71, 403, 1252, 820, 499]
+    assert [rng.long_tailed_us(1_000) for _ in range(5)] == [71, 403, 1252, 820, 499]
     assert rng.sample(["n1", "n2", "n3", "n4", "n5"], 3) == ["n3", "n5", "n2"]
 
 
@@ -26,7 +26,7 @@ def test_samples_stay_within_bounds() -> None:
 
 def test_tailed_delay_has_the_given_median_and_a_long_tail() -> None:
     rng = SeededRng(1, "tail")
-    waits = sorted(rng.tailed_us(1_000) for _ in range(2_001))
+    waits = sorted(rng.long_tailed_us(1_000) for _ in range(2_001))
     assert 900 < waits[1_000] < 1_100
     assert 10_000 < waits[-1] <= 100_000
     assert waits[0] > 0

@@ -14,7 +14,7 @@ from cluster.core.raft.machine import MESSAGE_HANDLERS
 from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.state import RaftState
 from cluster.core.types import Micros, NodeId
-from cluster.sim.host import NO_FAILURE
+from cluster.sim.host import NO_UNHANDLED_EXCEPTIONS
 from cluster.sim.run import run
 from cluster.sim.setup import FAULTS, Setup
 from tests.architecture.source import CHECKOUT
@@ -31,7 +31,7 @@ def test_five_replicas_elect_a_leader_and_commit() -> None:
     assert outcome.exercised.acked > 50
     assert outcome.exercised.reads > 50
     assert outcome.exercised.unknown == 0
-    assert outcome.unjudged == ""
+    assert outcome.unchecked_reason == ""
 
 
 def test_run_ends_after_its_steps_and_a_recovery_phase() -> None:
@@ -78,7 +78,7 @@ def test_exception_in_raft_is_a_violation_with_its_location(monkeypatch: pytest.
     monkeypatch.setitem(MESSAGE_HANDLERS, AppendEntriesResponse, divided)
     found = run(FAULT_FREE).violation
     assert found is not None
-    assert found.check_name == NO_FAILURE
+    assert found.check_name == NO_UNHANDLED_EXCEPTIONS
     assert re.fullmatch(r"n\d: ZeroDivisionError: by nothing \(test_run\.py:\d+, in divided\)", found.evidence)
 
 

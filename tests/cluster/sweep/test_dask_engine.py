@@ -140,7 +140,7 @@ def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytes
         progress, had = make_worker_killer(here, after_seeds=8)
         totals = sweep(SMALL, 0, SEEDS - 1, cluster_engine(here.address), progress=progress)
     assert had
-    assert "no workers left" in totals.trouble
+    assert "no workers left" in totals.error_message
     assert totals.interrupted
     assert 8 <= totals.seeds < SEEDS  # completed seeds are kept
 

@@ -5,4 +5,12 @@ which `cycles` finds anomalies. If the order of some writes is unknown, `schedul
 the history valid. `checker` combines these steps.
 
 Transaction B depends on A if B overwrote A's write (`ww`), read A's write (`wr`), or overwrote what A read (`rw`).
+An rw dependency is also called an *anti-dependency*. A *version* is the value of a key after one committed write.
+
+Cycles are named as in Adya (1999) and Elle:
+- `G0`: only ww dependencies.
+- `G1c`: ww and wr dependencies.
+- `G-single`: exactly one rw dependency.
+- `G-nonadjacent`: several rw dependencies, of which no two are consecutive.
+- `G2`: two consecutive rw dependencies.
 """

@@ -70,7 +70,7 @@ class _Checker:
             "committed": sum(transaction.is_committed for transaction in self._transactions),
             "keys": len(self._keys),
         }
-        result = build_result(prohibited, None if prohibited else self._find_doubt(), metrics)
+        result = build_result(prohibited, None if prohibited else self._find_inconclusive_reason(), metrics)
         permitted = {anomaly.name for anomaly in found} - {anomaly.name for anomaly in prohibited}
         return msgspec.structs.replace(result, consistency=self._model_names, permitted=tuple(sorted(permitted)))
 
@@ -104,7 +104,7 @@ class _Checker:
         for key, writes in self._unordered.items():
             add_realtime_overwrites(key, writes, self._graph)
 
-    def _find_doubt(self) -> Reason | None:
+    def _find_inconclusive_reason(self) -> Reason | None:
         """Return the reason why a history without anomalies is not known to be valid, if there is one."""
         if any(history.has_repeated_write for history in self._keys):
             return Reason.REPEATED_WRITES

@@ -1,8 +1,10 @@
 """Finds dependency cycles, classifies them as Adya's anomalies, and minimizes their witnesses.
 
-Each strongly connected component is named after its most severe cycle. A class of cycles is a *pattern*: an automaton
-with at most two states that reads edge kinds. The search runs on the product of the graph and the automaton, whose
-*vertices* are numbered `2 * node + state`.
+Each strongly connected component is reported as one anomaly, named after its most severe cycle.
+
+A *pattern* describes one class of cycles, such as G-single (exactly one rw edge). It is an automaton with at most two
+states, which reads the edge kinds along a path. To follow only matching paths, the search runs on the *product* graph.
+That graph has one *vertex* per pair of graph node and automaton state, numbered `2 * node + state`.
 
 Invariants:
 - Whether a component has a cycle that a model prohibits is decided exactly, in linear time.

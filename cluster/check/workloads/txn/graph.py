@@ -1,4 +1,4 @@
-"""The dependency graph of a history.
+"""The dependency graph of a transaction history. The package docstring defines the edge kinds ww, wr and rw.
 
 Some relations are quadratic: a transaction precedes all that begin after it completes, and every reader of a version
 precedes all later writers. They are routed through *junctions*, which are nodes that are not transactions. A path from
@@ -58,11 +58,12 @@ class Graph:
             self.edges[source].append((target, kind, label))
 
     def add_junction(self, targets: Sequence[int], kind: int) -> int:
+        """Add a junction with an edge of `kind` to each of `targets`, and return its node number."""
         self.edges.append([(target, kind, None) for target in targets])
         return len(self.edges) - 1
 
     def add_suffix_junctions(self, targets: Sequence[Transaction], kind: int) -> list[int]:
-        """Return junctions such that number `i` leads to all of `targets[i:]`."""
+        """Add one junction per target and return them. Junction `i` leads to all of `targets[i:]`."""
         junctions: list[int] = []
         for target in reversed(targets):
             junctions.append(self.add_junction([target.node, *junctions[-1:]], kind))

@@ -1,11 +1,14 @@
 """Searches for an execution that explains a history in which the order of some writes is unknown.
 
 An acyclic graph does not prove such a history valid, because every order of those writes might close a cycle. Deciding
-that is NP-complete, so the search has a work limit. It follows Biswas & Enea (OOPSLA 2019): *events* run one at a time,
-after their predecessors in the graph, and a write must wait until the current version has no readers left.
+that is NP-complete, so the search has a work limit. It follows Biswas & Enea (OOPSLA 2019).
+
+The search executes *events* one at a time. An event may run once its predecessors in the dependency graph have run. An
+event that writes a key must also wait until every reader of the key's current version has run.
 
 Under serializability, a transaction is one event. Under snapshot isolation it is two: its start, which reads, and its
-commit, which writes. In between, it locks the keys that it writes. A lock is a version that the commit reads.
+commit, which writes. In between, it locks the keys that it writes. A lock is modelled as an extra key, which the
+start writes and the commit reads, so no other start can write it in between.
 """
 
 from __future__ import annotations

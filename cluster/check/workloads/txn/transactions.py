@@ -12,7 +12,7 @@ from cluster.check.workloads.values import identify, identify_all, is_array, mal
 
 
 class Transaction(msgspec.Struct, eq=False, gc=False):
-    """A transaction. Keys and values are identities (see `values.identify`).
+    """A transaction. Keys and values are in hashable form (see `values.identify`).
 
     Attributes:
         node: The transaction's index in the history, and its node in the dependency graph.

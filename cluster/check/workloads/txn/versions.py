@@ -1,4 +1,4 @@
-"""The result of analyzing one key, and the checks that lists and registers share."""
+"""Checks on the versions (committed values) of one key that the list-append and rw-register analyses share."""
 
 from __future__ import annotations
 

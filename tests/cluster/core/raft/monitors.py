@@ -29,7 +29,7 @@ class Violation(Exception):
 
     def __init__(self, law: str, evidence: str) -> None:
         super().__init__(f"{law}: {evidence}")
-        self.law = law
+        self.invariant = law
 
 
 class ElectionSafety(Watcher):

@@ -18,9 +18,9 @@ def test_nothing_waits_while_nothing_is_being_written() -> None:
 
 def test_message_waits_for_hard_state_and_acknowledged_entries() -> None:
     mailbox = box()
-    hard = mailbox.submit(HARD, covers=5, now=0)
-    entries = mailbox.submit(None, covers=8, now=0)
-    later = mailbox.submit(None, covers=9, now=0)
+    hard = mailbox.submit(HARD, last_index=5, now=0)
+    entries = mailbox.submit(None, last_index=8, now=0)
+    later = mailbox.submit(None, last_index=9, now=0)
     assert mailbox.token_for_durable(0) == hard
     assert mailbox.token_for_durable(5) == hard
     assert mailbox.token_for_durable(7) == entries
@@ -44,9 +44,9 @@ def test_token_acknowledges_all_earlier_writes() -> None:
 
 def test_truncation_reduces_coverage_of_writes_in_flight() -> None:
     mailbox = box()
-    old = mailbox.submit(None, covers=9, now=0)
+    old = mailbox.submit(None, last_index=9, now=0)
     mailbox.record_truncation(4)
-    new = mailbox.submit(None, covers=6, now=0)
+    new = mailbox.submit(None, last_index=6, now=0)
     assert mailbox.durable_index == 3
     mailbox.complete(old)
     assert mailbox.durable_index == 3

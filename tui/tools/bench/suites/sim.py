@@ -98,9 +98,9 @@ def _run_workload(setup: Setup, seeds: int) -> LoadRun:
 
 def _require_passed(outcome: Outcome) -> None:
     """Reject a run that stopped early or was not fully checked, because it would inflate the results."""
-    if outcome.violation is not None or outcome.unjudged:
+    if outcome.violation is not None or outcome.unchecked_reason:
         raise EnvironmentFailed(
-            f"seed {outcome.setup.seed} did not pass its checks: {outcome.violation or outcome.unjudged}"
+            f"seed {outcome.setup.seed} did not pass its checks: {outcome.violation or outcome.unchecked_reason}"
         )
 
 
