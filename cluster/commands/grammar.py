@@ -83,7 +83,7 @@ def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
     from cluster.commands.verbs import own
 
     if name in own.BUILT_IN_ONLY:
-        raise UsageError(f"'{BY_SPELLING[name].name}' needs the built-in nodes, and is not available for your own")
+        raise UsageError(f"'{BY_SPELLING[name].name}' is supported only by the built-in nodes")
     if name == "dup" and (not arguments or own.is_message_id(arguments[0])):
         return own.DUPLICATE
     if name == BY_SPELLING["delay"].verb and arguments and (own.is_message_id(arguments[0]) or _is_duration(arguments)):

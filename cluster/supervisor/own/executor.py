@@ -44,7 +44,7 @@ class OwnExecutor(CommandExecutor):
             self._check_client_operation(parsed)
             return self._await_operation(self._send_to_router(parsed))
         if isinstance(parsed, model.Expect) and parsed.condition in _BUILT_IN_CONDITIONS:
-            raise UsageError(f"'{parsed.condition}' needs the built-in nodes, and is not available for your own")
+            raise UsageError(f"'{parsed.condition}' is supported only by the built-in nodes")
         if isinstance(parsed, model.Workload) and not self._lab.workload.rate:
             self._lab.workload.rate = _RATE_IF_UNSET
         return super()._dispatch(command, issuer, text)

@@ -62,7 +62,7 @@ LEGENDS: dict[str, Legend] = {
         "Cluster": _CLUSTER_SYMBOLS,
         "Panes": [
             Symbol("░▒▓█", "warn", "rising suspicion"),
-            Symbol("╲ ╱╱", "line", "the node itself, no data", "\\ //"),
+            Symbol("╲ ╱╱", "line", "same node (diagonal), no data", "\\ //"),
             Symbol("· ~", "line", "healthy link, degraded link"),
             Symbol("╎", "line", "boundary between partition sides", "|"),
             Symbol("━ ╍", "leader", "period with a leader, with no leader", "="),

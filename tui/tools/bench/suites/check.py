@@ -206,7 +206,7 @@ def _measure_transactions(report_progress: Progress, transactions: int) -> Repor
         Target(
             f"{subject}, peak memory", TARGET_MIB, max(one["memory_mb"] for _, one in rows.values()) * 1e6 / MIB, "MiB"
         ),
-        Target("time for 10 times the transactions, without startup", TARGET_GROWTH, max(growth.values()), "x"),
+        Target("run time ratio at 10x the transactions, excluding startup", TARGET_GROWTH, max(growth.values()), "x"),
     )
     return Report({"transactions": rows}, (*lines, ""), targets if transactions == TARGET_TRANSACTIONS else ())
 
