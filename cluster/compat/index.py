@@ -243,6 +243,13 @@ MEMBERS: Final[dict[str, dict[str, str]]] = {
 }
 
 KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
+    "scenarios.election.lock_leak_crash.holds": {
+        "Holds.has_lease": {"life": "worker_id"},
+        "Holds.renew_lease": {"life": "worker_id"},
+    },
+    "scenarios.election.lock_leak_crash.reaper": {
+        "Reaper.__init__": {"life": "worker_id", "alive_ms": "lease_ms"},
+    },
     "scenarios.kit.bus": {
         "open_bus": {"acks_itself": "auto_ack"},
     },
@@ -274,5 +281,8 @@ KEYWORDS: Final[dict[str, dict[str, dict[str, str]]]] = {
     },
     "scenarios.kit.traffic": {
         "Traffic.send_steadily": {"parts": "pipelines", "lasts_ms": "duration_ms"},
+    },
+    "scenarios.transactions._2pc_in_doubt.leadership": {
+        "LeaseLeadership.__init__": {"tell": "on_elected"},
     },
 }

@@ -52,13 +52,13 @@ class Holds(OwnedRedisKeys):
         prefix_length = len(self._key(""))
         return [key[prefix_length:] for key in await self._client.keys(self._key(""))]
 
-    async def renew_lease(self, life: str, ttl_ms: int) -> None:
-        """Renew a worker's lease for `ttl_ms`. `life` identifies the worker process, as in "w1/4711"."""
-        await self._client.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{life}",), ttl_ms)
+    async def renew_lease(self, worker_id: str, ttl_ms: int) -> None:
+        """Renew a worker's lease for `ttl_ms`. `worker_id` identifies the worker process, as in "w1/4711"."""
+        await self._client.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{worker_id}",), ttl_ms)
 
-    async def has_lease(self, life: str) -> bool:
-        """Return whether the worker process `life` has a lease that has not expired."""
-        return await self._client.get(f"{self._prefix}{_LEASE_PREFIX}{life}") is not None
+    async def has_lease(self, worker_id: str) -> bool:
+        """Return whether the worker process has a lease that has not expired."""
+        return await self._client.get(f"{self._prefix}{_LEASE_PREFIX}{worker_id}") is not None
 
     def _key(self, unit: str) -> str:
         return f"{self._prefix}{HOLD_PREFIX}{unit}"

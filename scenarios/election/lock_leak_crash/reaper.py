@@ -23,15 +23,15 @@ RENEWALS_PER_TTL = 4  # lease renewals per lease TTL
 class Reaper:
     """Renews this worker's lease and releases the holds of workers whose lease has expired.
 
-    `life` identifies this worker process by name and PID (`w1/4711`), and is the prefix of its owner tokens. `alive_ms`
-    is the TTL of its lease.
+    `worker_id` identifies this worker process by name and PID (`w1/4711`), and is the prefix of its owner tokens.
+    `lease_ms` is the TTL of its lease.
     """
 
-    def __init__(self, life: str, holds: Holds, inventory: RpcClient, alive_ms: float) -> None:
-        self._worker_id = life
+    def __init__(self, worker_id: str, holds: Holds, inventory: RpcClient, lease_ms: float) -> None:
+        self._worker_id = worker_id
         self._holds = holds
         self._inventory = inventory
-        self._lease_ms = round(alive_ms)
+        self._lease_ms = round(lease_ms)
 
     async def open(self, tasks: asyncio.TaskGroup) -> None:
         """Acquire the worker's lease, and start a task that renews it and releases orphaned holds."""

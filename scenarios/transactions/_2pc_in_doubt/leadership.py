@@ -40,15 +40,15 @@ class SoleLeadership:
 
 
 class LeaseLeadership:
-    """Lease-based leadership. Run `contend` as a task. `tell` is called each time this process takes over."""
+    """Lease-based leadership. Run `contend` as a task. `on_elected` is called each time this process takes over."""
 
     def __init__(
-        self, kv: Kv, key: str, lease_ms: float, tell: Callable[[], None], clock_ns: Callable[[], int] = now_ns
+        self, kv: Kv, key: str, lease_ms: float, on_elected: Callable[[], None], clock_ns: Callable[[], int] = now_ns
     ) -> None:
         self._kv = kv
         self._key = key
         self._lease_ns = lease_ms * 1e6
-        self._on_elected = tell
+        self._on_elected = on_elected
         self._clock_ns = clock_ns
         self._candidate_id = secrets.token_hex(8)  # random, so that a restarted process is a different candidate
         self._renewals = 0

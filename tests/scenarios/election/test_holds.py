@@ -72,7 +72,7 @@ async def test_reaper_releases_only_dead_workers_holds(port: RedisClient, tmp_pa
     with pytest.RaisesGroup(Over):
         async with asyncio.timeout(20), asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"end": end}, tasks)
-            await Reaper("w2/2", holds, await RpcClient.connect(str(tmp_path / "s")), alive_ms=2_000).open(tasks)
+            await Reaper("w2/2", holds, await RpcClient.connect(str(tmp_path / "s")), lease_ms=2_000).open(tasks)
             assert await end_requests.get() == {"how": "reaped", "unit": "sku3.u1", "owner": "w1/1/7"}
             raise Over
     assert await holds.held_units() == ["sku3.u2", "sku3.u3"]
