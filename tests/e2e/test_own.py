@@ -30,11 +30,12 @@ VICTIMS = ("ui", "supervisor", "zygote", "router")
 NODE = (sys.executable, tiny_node.__file__)
 
 
-def own(runtime, *arguments, script="", defect=""):
+def own(runtime, *arguments, script="", defect="", within_s=DEADLINE_S):
     """Run a short headless lab, and return its report."""
     options = ["--json", "--rate", "100", *(["--script", "-"] if script else []), *arguments]
+    state = str(runtime / "state")
     done = cli_process.faultline(
-        runtime, "own", *NODE, defect, *options, stdin=script.encode(), XDG_STATE_HOME=str(runtime / "state")
+        runtime, "own", *NODE, defect, *options, stdin=script.encode(), within_s=within_s, XDG_STATE_HOME=state
     )
     report = json.loads(done.stdout)
     assert report["exit_code"] == done.returncode
@@ -93,6 +94,7 @@ def test_failed_operations_violate_total_availability(runtime):
         pytest.param("deaf", 4, "n0 did not read init", marks=exhaustive),
         pytest.param("mute", 4, "flush stdout", marks=exhaustive),
         pytest.param("crash", 1, "n0 exited with status 1: IndexError", marks=exhaustive),
+        pytest.param("panic", 1, "n0 exited with status 1: panic: nil map", marks=exhaustive),
         pytest.param("garbage", 1, '"got vote"; log to stderr', marks=exhaustive),
     ],
 )
@@ -101,6 +103,13 @@ def test_node_error_names_the_node_and_the_cause(runtime, defect, exit_code, cau
     assert report["exit_code"] == exit_code
     assert cause in report["reason"]
     assert report["clean_exit"]
+
+
+@exhaustive
+def test_hung_node_is_named_and_an_unread_set_does_not_pass(runtime):
+    report = own(runtime, "-n", "1", "-w", "broadcast", "--for", "2s", defect="hang", within_s=60)
+    assert report["exit_code"] == 3
+    assert [warning["node"] for warning in report["warnings"]] == ["n0"]
 
 
 @pytest.fixture(params=["linux", "macos"])

@@ -18,6 +18,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event, TuningChanged
 from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
+from tui.cli import own_plain_text
 from tui.modes.lab.panes.narrator import describe_cluster_state, sentence_and_hint, sentence_for_listener
 from tui.modes.lab.panes.plain_text import plain, with_full_stop
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
@@ -62,6 +63,10 @@ def _describe_fault_end(past: PastFault) -> str:
     return f"Fault {past.fault.id} ended: {reason}{residue}."
 
 
+def _identify_state(view: ClusterView) -> Hashable:
+    return own_plain_text.identify_state(view) if view.is_own else describe_cluster_state(view)
+
+
 class Announcer:
     """Produces announcements from successive cluster views.
 
@@ -90,7 +95,7 @@ class Announcer:
 
     def mark_announced(self, view: ClusterView) -> None:
         """Record that the user has requested the current status, so that it is not announced again."""
-        self._announced = describe_cluster_state(view)
+        self._announced = _identify_state(view)
         self._pending = None
 
     def _fault_announcements(self, view: ClusterView) -> list[str]:
@@ -111,7 +116,7 @@ class Announcer:
 
     def _settled_sentence(self, view: ClusterView, at_us: Micros) -> list[str]:
         """Return the status sentence if the state has changed and settled."""
-        current = describe_cluster_state(view)
+        current = _identify_state(view)
         if current == self._announced:
             self._pending = None
             return []
@@ -125,6 +130,9 @@ class Announcer:
             return []
         self._announced = current
         self._pending = None
+        if view.is_own:
+            self._new_fault_ids = []
+            return [own_plain_text.describe_state(view)]
         text = sentence_for_listener(view, self._new_fault_ids)
         _, hint = sentence_and_hint(view)
         self._new_fault_ids = []

@@ -26,6 +26,7 @@ from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
+from tui.cli import own_plain_text
 from tui.cli.announcer import Announcer, describe_command_results
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE
 from tui.cli.input_lines import InputLines
@@ -47,8 +48,9 @@ POLL_INTERVAL_S = 0.1
 WELCOME = (
     "Type a command and press enter. Type 'help' to list the commands, or enter an empty line for the cluster status."
 )
+Queries = dict[str, tuple[Callable[[ClusterView], list[str]], str]]
 # The *queries*, which the client answers without the lab: word -> (function that builds the output, help text).
-QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
+QUERIES: Queries = {
     "": (plain_text.describe_status, "the cluster status. You can also type 'status'"),
     "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
     "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as 'n2'"),
@@ -60,7 +62,13 @@ QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
     ),
     "events": (plain_text.describe_events, "the most recent events"),
 }
-_BUILT_IN_QUERIES = ("why", "phi")  # they need telemetry that user-supplied nodes do not emit
+# User-supplied nodes emit no telemetry, so there is less to query.
+OWN_QUERIES: Queries = {
+    "": (own_plain_text.describe_status, QUERIES[""][1]),
+    "nodes": (own_plain_text.describe_nodes, QUERIES["nodes"][1]),
+    "faults": QUERIES["faults"],
+    "events": QUERIES["events"],
+}
 
 
 def run_lines(spec: LabSpec, steps: Steps) -> int:
@@ -225,16 +233,17 @@ class LineClient:
         elif line.split(" ")[0] in ("help", "h", "?"):
             for text in _help(line.partition(" ")[2].strip(), self.store.view):
                 print_line(text)
-        elif (line := "" if line == "status" else line) in _list_queries(self.store.view):
-            for text in QUERIES[line][0](self.store.view):
+        elif (line := "" if line == "status" else line) in (queries := _select_queries(self.store.view)):
+            for text in queries[line][0](self.store.view):
                 print_line(text)
             if not line:
                 self._announcer.mark_announced(self.store.view)
-        elif line.lower().split()[0] == "phi" and not self.store.view.is_own:
+        elif line.lower().split()[0] == "phi" and "phi" in queries:
             for text in plain_text.answer_phi_query(self.store.view, line.lower().split()[1:]):
                 print_line(text)
         elif line in self.store.view.nodes:
-            print_line(plain_text.plain(plain_text.node(self.store.view, line)))
+            describe = own_plain_text.describe_node if self.store.view.is_own else plain_text.node
+            print_line(plain_text.plain(describe(self.store.view, line)))
         else:
             self._validate_and_enqueue(line)
 
@@ -333,14 +342,15 @@ class LineClient:
         self.finished.set()
 
 
-def _list_queries(view: ClusterView) -> list[str]:
-    return [word for word in QUERIES if not (view.is_own and word in _BUILT_IN_QUERIES)]
+def _select_queries(view: ClusterView) -> Queries:
+    return OWN_QUERIES if view.is_own else QUERIES
 
 
 def _help(topic: str, view: ClusterView) -> list[str]:
     """Return the help for one command, or the overview if `topic` is empty."""
     if not topic:
-        query_help = [f"{word or 'An empty line'}: shows {QUERIES[word][1]}." for word in _list_queries(view)]
+        queries = _select_queries(view)
+        query_help = [f"{word or 'An empty line'}: shows {description}." for word, (_, description) in queries.items()]
         verbs = ", ".join(dict.fromkeys(verb.name for verb in verbs_of(view.dialect)))
         return [
             *query_help,

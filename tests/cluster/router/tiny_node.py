@@ -117,6 +117,10 @@ def main(defect):
     for number, line in enumerate(sys.stdin):
         if defect == "crash" and number == 3:
             raise IndexError("list index out of range")
+        if defect == "panic" and number == 3:
+            sys.exit("panic: nil map\n" + "main.handle()\n\tmain.go:3\n" * 20)
+        if defect == "hang" and number == 30:
+            signal.pause()
         if defect == "garbage" and number == 3:
             print("got vote")
         response = node.receive(json.loads(line))

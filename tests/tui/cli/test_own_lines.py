@@ -1,0 +1,53 @@
+"""The line-based client, attached to a lab of user-supplied nodes."""
+
+from __future__ import annotations
+
+from typing import cast
+
+import pytest
+from msgspec.structs import replace
+
+from cluster.core.types import SECOND
+from cluster.session.live import LiveSession
+from cluster.telemetry import events as e
+from cluster.telemetry import traffic
+from cluster.telemetry.fold import fold_all
+from cluster.telemetry.view import EMPTY
+from tests.tui import sample_views
+from tests.tui.fake_session import FakeSession
+from tui.cli.announcer import Announcer
+from tui.cli.lines import LineClient
+from tui.shell.store import Store
+from tui.state import UiState
+
+
+@pytest.fixture
+def view():
+    opened = replace(sample_views.healthy().lab, nodes=("n0", "n1"), kind=traffic.OWN, workload="echo")
+    started = [e.ProcessChanged(opened.at_us, node, "up", 100, 1, "started") for node in opened.nodes]
+    return fold_all(EMPTY, [opened, *started, traffic.PhaseChanged(opened.at_us, traffic.RUNNING, "")])
+
+
+@pytest.mark.parametrize(
+    ("line", "present", "absent"),
+    [
+        ("help", "hold, break", "skew"),
+        ("help", "faults:", "phi"),
+        ("help hold", "hold request_vote", "Unknown"),
+        ("help skew", "Unknown", "For example"),
+        ("status", "2 of 2 nodes running", "commit"),
+        ("nodes", "n1 is running", "starting"),
+        ("n0", "n0 is running", "starting"),
+    ],
+)
+def test_help_and_queries_describe_own_nodes(view, capsys, line, present, absent):
+    session = FakeSession()
+    LineClient(cast("LiveSession", session), Store(view, UiState(), client_name=session.name)).handle_line(line)
+    output = capsys.readouterr().out
+    assert present in output
+    assert absent not in output
+
+
+def test_state_is_announced_once_without_expecting_a_leader(view):
+    announcer = Announcer()
+    assert [line for second in range(3) for line in announcer.poll(view, second * SECOND)] == ["No active faults."]

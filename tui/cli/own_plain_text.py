@@ -1,0 +1,51 @@
+"""Plain-text descriptions of a lab of user-supplied nodes, for the line-based client."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+
+from cluster.core.types import NodeId
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.panes.plain_text import plain, with_full_stop
+from tui.modes.own.panes.narrator import narrate
+from tui.modes.own.view import find_leader, first_violation, node_state, traffic_of
+from tui.widgets.drawing.spans import count
+
+_STATES = {"follower": "running", "leader": "the leader", "stale": "a stale leader", "dead": "down"}
+
+
+def identify_state(view: ClusterView) -> Hashable:
+    """Return a value that changes with the lab's state, but not with its counters."""
+    return (
+        view.traffic.phase,
+        view.frozen,
+        view.closed,
+        find_leader(view),
+        tuple(view.faults),
+        tuple(node.process for node in view.nodes.values()),
+        bool(view.traffic.held),
+        first_violation(view) is not None,
+    )
+
+
+def describe_state(view: ClusterView) -> str:
+    return plain(with_full_stop(narrate(view).text))
+
+
+def describe_status(view: ClusterView) -> list[str]:
+    running = sum(node.process == "up" for node in view.nodes.values())
+    lines = [describe_state(view), f"{running} of {count(len(view.nodes), 'node')} running."]
+    if view.ops is not None:
+        lines.append(f"{view.ops.ok} of {count(view.ops.invoked, 'operation')} succeeded.")
+    return lines
+
+
+def describe_nodes(view: ClusterView) -> list[str]:
+    return [describe_node(view, node) for node in view.nodes]
+
+
+def describe_node(view: ClusterView, node: NodeId) -> str:
+    state = node_state(view, node)
+    counts = traffic_of(view, node)
+    messages = f"{count(counts.sent, 'message')} sent, {counts.received} received, {counts.unread} unread"
+    return f"{node} is {_STATES.get(state, state)}: {messages}."
