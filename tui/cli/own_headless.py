@@ -22,8 +22,9 @@ from cluster.telemetry.traffic import DELIVERED, FAILED, FINISHED, RUNNING, STAR
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.headless import ANSWERED_DEADLINE_S, CLOSE_DEADLINE_S, stop_on_signals
+from tui.cli.own_headless_report import build_own_document, format_own_report
 from tui.cli.own_options import create_log_dir
-from tui.cli.own_report import build_own_document, derive_own_verdict, format_own_report
+from tui.cli.own_report import derive_own_verdict
 from tui.cli.script_player import Steps, run_script
 
 

@@ -10,6 +10,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from cluster.clock.monotonic import now_us
 from cluster.commands.script import ScriptLine
 from cluster.core.types import SECOND
 from cluster.telemetry.command_outcome import CommandOutcome
@@ -53,8 +54,11 @@ async def run_script_when_ready(store: Store, session: Session, script: ScriptTr
 
     store.listen(check_ready)
     store.listen_to_events(script.feed)
+    check_ready()
     await ready.wait()
-    await run_script(session, script, asyncio.get_running_loop().time())
+    # The workload and `--for` of user-supplied nodes may have started while the dashboard was still loading.
+    late_us = max(0, now_us() - store.view.traffic.started_us) if store.view.is_own else 0
+    await run_script(session, script, asyncio.get_running_loop().time() - late_us / SECOND)
 
 
 async def run_script(session: Session, script: ScriptTracker, zero_s: float) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from cluster.check.workloads.history import Operation
@@ -102,20 +103,29 @@ def summarize_anomaly(anomaly: Anomaly) -> str:
     return f"{name}: {summary}"
 
 
-def explain_anomaly(anomaly: Anomaly) -> list[str]:
-    """Return the summary of an anomaly, followed by the indented lines of its witness."""
+def locate_by_line(operation: Operation) -> str:
+    if operation.completion_line:
+        return f"lines {operation.line} and {operation.completion_line}"
+    return f"line {operation.line}"
+
+
+def explain_anomaly(anomaly: Anomaly, locate: Callable[[Operation], str] = locate_by_line) -> list[str]:
+    """Return the summary of an anomaly, followed by the indented lines of its witness.
+
+    `locate` describes where an operation is in the history.
+    """
     if anomaly.cycle:
-        return [summarize_anomaly(anomaly), *_explain_cycle(anomaly)]
+        return [summarize_anomaly(anomaly), *_explain_cycle(anomaly, locate)]
     shown = anomaly.operations[:_OPERATIONS_SHOWN_MAX]
-    return [summarize_anomaly(anomaly), *(f"  {_describe_operation(operation, anomaly)}" for operation in shown)]
+    return [summarize_anomaly(anomaly), *(f"  {locate(each)}, {_describe_operation(each, anomaly)}" for each in shown)]
 
 
-def _explain_cycle(anomaly: Anomaly) -> list[str]:
+def _explain_cycle(anomaly: Anomaly, locate: Callable[[Operation], str]) -> list[str]:
     shown = anomaly.cycle[:_DEPENDENCIES_SHOWN_MAX]
     operations = [operation for dependency in shown for operation in (dependency.before, dependency.after)]
     operations += [dependency.evidence for dependency in shown if dependency.evidence is not None]
     names = {operation: f"T{number}" for number, operation in enumerate(dict.fromkeys(operations), 1)}
-    lines = [f"  {name}  {_describe_operation(operation, anomaly)}" for operation, name in names.items()]
+    lines = [f"  {name}  {locate(each)}, {_describe_operation(each, anomaly)}" for each, name in names.items()]
     lines += [f"  {_describe_dependency(dependency, names)}" for dependency in shown]
     if len(shown) < len(anomaly.cycle):
         lines.append(f"  {len(anomaly.cycle) - len(shown):,} more dependencies lead back to T1 (--json lists them all)")
@@ -137,9 +147,6 @@ def _describe_dependency(dependency: Dependency, names: dict[Operation, str]) ->
 
 
 def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
-    lines = f"line {operation.line}"
-    if operation.completion_line:
-        lines = f"lines {operation.line} and {operation.completion_line}"
     at = f" at {operation.node}" if operation.node else ""
     value = operation.value if operation.result is None else operation.result
     if operation.f == "txn":
@@ -148,7 +155,9 @@ def _describe_operation(operation: Operation, anomaly: Anomaly) -> str:
     else:
         final = "final " if operation.is_final else ""
         action = f"{final}{operation.f} {format_value(value, _VALUE_CHARS_MAX)}"
-    return f"{lines}, process {operation.process}{at}, {operation.outcome}: {action}"
+    if anomaly.name == "lost" and operation is anomaly.operations[-1]:
+        action += f", without {format_value(anomaly.details['element'])}"  # the shortened list does not show this
+    return f"process {operation.process}{at}, {operation.outcome}: {action}"
 
 
 def _describe_steps(steps: Any, relevant_keys: list[Any]) -> str:

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import textwrap
 from typing import Protocol
 
 from cluster.check.formats.entry import Malformed
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus
-from cluster.check.workloads.history import History, Outcome
+from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import check_workload
 from cluster.check.workloads.report import explain_anomaly, summarize_result
-from cluster.check.workloads.result import Verdict
+from cluster.check.workloads.result import Anomaly, Verdict
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.register_check import RegisterCheck
 from cluster.telemetry.control import HistoryLine, OwnSpec
@@ -18,6 +19,8 @@ from cluster.telemetry.history_json import decode_json_value
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
 VALUE_BYTES_MAX = 128 * 1024 * 1024
+_LOST_LINE_CHARS_MAX = 100
+_LOST_LINES_MAX = 40
 _OUTCOMES: dict[str, Outcome] = {"ok": "ok", "fail": "fail", "info": "info"}
 
 
@@ -82,10 +85,31 @@ class BatchCheck:
         summary = summarize_result(result)
         metrics = {name: float(value) for name, value in result.metrics.items()}
         if result.verdict is Verdict.INVALID:
-            witness = tuple(line for anomaly in result.anomalies for line in explain_anomaly(anomaly))
+            witness = tuple(line for anomaly in result.anomalies for line in _explain(anomaly))
             # The first line repeats the summary.
             return FinalResult(CheckStatus(VIOLATED, count, summary), witness[1:], metrics=metrics)
         if result.verdict is Verdict.VALID:
             return FinalResult(CheckStatus(OK, count, ""), metrics=metrics)
         vacuous = summary if result.verdict is Verdict.VACUOUS else ""
         return FinalResult(CheckStatus(UNKNOWN, count, summary), vacuous=vacuous, metrics=metrics)
+
+
+def _explain(anomaly: Anomaly) -> list[str]:
+    """Return an anomaly's summary and witness, and the lost values if they are too many for the summary."""
+    lines = explain_anomaly(anomaly, _locate_by_time)
+    values = ", ".join(map(str, anomaly.details.get("elements", ())))
+    if anomaly.name == "lost" and len(values) > _LOST_LINE_CHARS_MAX:
+        lines += textwrap.wrap(
+            f"lost values: {values}",
+            _LOST_LINE_CHARS_MAX,
+            initial_indent="  ",
+            subsequent_indent="    ",
+            max_lines=_LOST_LINES_MAX,
+            placeholder=" …",
+        )
+    return lines
+
+
+def _locate_by_time(operation: Operation) -> str:
+    end = "…" if operation.completed_ns is None else f"{operation.completed_ns / 1e9:.3f}"
+    return f"{(operation.invoked_ns or 0) / 1e9:.3f} to {end} s"

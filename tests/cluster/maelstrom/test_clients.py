@@ -162,3 +162,10 @@ def test_malformed_result_is_a_protocol_violation(workload, fields):
     lab.engine.set_rate(100)
     lab.run(200 * MS)
     assert {problem.severity for problem in lab.problems} == {Severity.VIOLATION}
+
+
+def test_witness_lists_every_lost_value():
+    result = check_run("broadcast", lambda: lambda message: reply(message, messages=[]))
+    listed = " ".join(result.witness[2:]).partition(":")[2].split(",")
+    assert sorted(map(int, listed)) == list(range(int(result.metrics["lost"])))
+    assert result.witness[1].endswith(f"without {int(listed[0])}")

@@ -1,20 +1,25 @@
-"""The line-based client, attached to a lab of user-supplied nodes."""
+"""The line-based client and the script player, with a lab of user-supplied nodes."""
 
 from __future__ import annotations
 
+import asyncio
 from typing import cast
 
 import pytest
 from msgspec.structs import replace
 
+from cluster.commands.dialect import OWN_LAB
+from cluster.commands.script import parse_script_lines
 from cluster.core.types import SECOND
 from cluster.session.live import LiveSession
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import fold_all
+from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import EMPTY
 from tests.tui import sample_views
 from tests.tui.fake_session import FakeSession
+from tui.cli import script_player
 from tui.cli.announcer import Announcer
 from tui.cli.lines import LineClient
 from tui.shell.store import Store
@@ -51,3 +56,12 @@ def test_help_and_queries_describe_own_nodes(view, capsys, line, present, absent
 def test_state_is_announced_once_without_expecting_a_leader(view):
     announcer = Announcer()
     assert [line for second in range(3) for line in announcer.poll(view, second * SECOND)] == ["No active faults."]
+
+
+async def test_script_times_count_from_the_start_of_the_workload(view, monkeypatch):
+    monkeypatch.setattr(script_player, "now_us", lambda: view.traffic.started_us + 3_600 * SECOND)
+    session = FakeSession()
+    script = ScriptTracker(parse_script_lines("at 3000 heal", "script", ("n0", "n1"), OWN_LAB), session.name)
+    store = Store(view, UiState(), client_name=session.name)
+    await asyncio.wait_for(script_player.run_script_when_ready(store, session, script), 30)
+    assert session.submitted == ["heal"]
