@@ -5,6 +5,11 @@ from __future__ import annotations
 from tui.modes.debugger.panes.lifelines import LINES
 from tui.widgets.legend import Legend, Symbol, node_symbol
 
+TIME_BAR_SYMBOLS = [
+    Symbol("2━━", "term.2", "term with a leader"),
+    Symbol("▒▒", "warn", "no leader"),
+    Symbol("┼ ●", "title", "fault, selected row"),
+]
 LEGENDS: dict[str, Legend] = {
     "time": {
         "Messages": [
@@ -25,10 +30,6 @@ LEGENDS: dict[str, Legend] = {
             Symbol("!", "bad", "conflicting log entries truncated"),
             Symbol("•", "warn", "suspicion or rumor"),
         ],
-        "Time bar": [
-            Symbol("2━━", "term.2", "term with a leader"),
-            Symbol("▒▒", "warn", "no leader"),
-            Symbol("┼ ●", "title", "fault, selected row"),
-        ],
+        "Time bar": TIME_BAR_SYMBOLS,
     },
 }

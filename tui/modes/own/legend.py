@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.debugger.legend import LEGENDS
+from tui.modes.debugger.legend import LEGENDS, TIME_BAR_SYMBOLS
 from tui.modes.debugger.panes.lifelines import LINES
 from tui.modes.lab.legend import FAULT_MEANINGS, REPLAY_SYMBOLS
 from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
@@ -54,7 +54,7 @@ TIMELINE_LEGEND: Legend = {
         Symbol("+3", "warn", "more messages wait on the same link: press ← → to select"),
     ],
     "Nodes": [*_NODE_SYMBOLS, Symbol(LINES["leader"], "leader", "lifeline of a leader")],
-    "Time bar": LEGENDS["time"]["Time bar"],
+    "Time bar": TIME_BAR_SYMBOLS,
 }
 
 

@@ -92,10 +92,9 @@ def test_keys_tabs_and_commands_of_the_built_in_nodes_are_not_offered():
 async def test_failed_start_quits_without_a_dialog():
     lab = SampleLab()
     async with dashboard(lab.view) as user:
-        user.session.emit(traffic.PhaseChanged(lab.tick(), traffic.FAILED, "n0 exited"))
-        async with asyncio.timeout(20):
-            while user.app.return_code is None:
-                await asyncio.sleep(0.01)
+        assert user.app.return_code is None
+        user.app.store.feed((traffic.PhaseChanged(lab.tick(), traffic.FAILED, "n0 exited"),))
+        assert user.app.return_code == 0
 
 
 async def test_scrolled_stderr_stays_in_place_while_lines_arrive():

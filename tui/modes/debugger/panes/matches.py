@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from functools import lru_cache
 
 from cluster.causes import debug_commands
-from cluster.causes.patterns import Hit, find_hits
+from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.trace import RunTrace
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from tui.modes.debugger.view import Branch
@@ -14,7 +16,26 @@ from tui.modes.debugger.view import Branch
 @lru_cache(maxsize=8)
 def find_matches(branch: Branch, text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    return tuple(find_hits(branch.trace, debug_commands.parse_pattern_line(text, branch.trace.protocols), 0))
+    pattern = debug_commands.parse_pattern_line(text, branch.trace.protocols)
+    if not branch.trace.protocols.is_observed:
+        return tuple(find_hits(branch.trace, pattern, 0))
+    search = _search_of(branch.trace, pattern)
+    search.hits += [hit for hit in find_hits(branch.trace, pattern, search.steps) if hit.step <= branch.steps]
+    search.steps = max(search.steps, branch.steps)
+    return tuple(search.hits)
+
+
+@dataclass
+class _Search:
+    """The matches in the first `steps` steps. Bodies are slow to search, so a live trace is searched incrementally."""
+
+    steps: int = 0
+    hits: list[Hit] = field(default_factory=list)
+
+
+@lru_cache(maxsize=2)
+def _search_of(trace: RunTrace, pattern: Pattern) -> _Search:
+    return _Search()
 
 
 def times(branch: Branch, text: str) -> frozenset[Micros]:

@@ -52,7 +52,7 @@ def complete_query(text: str, branch: Branch) -> list[str]:
     words: tuple[str, ...]
     if name == "export":
         words = debug_commands.FORMATS if len(stem.split()) == 1 else ()
-    elif name == "show" or stem.endswith((" from", " to")):
+    elif name == "show" or stem.split()[-1] in ("from", "to"):
         words = (*branch.nodes, *(["stderr"] if name == "show" else []))
     else:
         words = (*pattern_names(branch.trace.protocols), "lost", "violation")
