@@ -16,6 +16,8 @@ from cluster.maelstrom.outbox import Clock, Outbox
 
 # Shorter than the usual client timeout, so that a hang just before the end of a run is still reported.
 HANG_US: Final[Micros] = 4 * SECOND
+# The end of stdout is usually the first sign of an exit, which is reported a moment later.
+_EXIT_DELAY_US: Micros = SECOND
 _CHECK_INTERVAL_US: Micros = 500 * MS
 
 
@@ -50,12 +52,12 @@ class HangDetector:
                 self._hung.add(node)
                 self._outbox.report_problem(node, "hang", f"{node} {symptom}", Severity.WARNING)
 
-    def _is_overdue(self, since_us: Micros | None) -> bool:
-        return since_us is not None and self._clock.lab_us - since_us >= HANG_US
+    def _is_overdue(self, since_us: Micros | None, limit_us: Micros = HANG_US) -> bool:
+        return since_us is not None and self._clock.lab_us - since_us >= limit_us
 
     def _diagnose(self, node: NodeId, inspect: Callable[[NodeId], PipeState]) -> str:
         """Return the symptom of a hang, or ""."""
-        if self._is_overdue(self.closed_us.get(node)):
+        if self._is_overdue(self.closed_us.get(node), _EXIT_DELAY_US):
             return "closed its stdout without exiting, and is treated as down"
         if node not in self._clients.ready:
             return ""
