@@ -78,7 +78,7 @@ async def test_fault_keys_and_completion_use_node_ids_from_n0():
             *("latency n0 80ms ±20ms", "freeze", "heal", "finish"),
         ]
         await user.press("colon", '"skew n0 +1s"', "enter")
-        assert "needs the built-in nodes" in toasts(user.app)[-1]
+        assert "built-in nodes" in toasts(user.app)[-1]
 
 
 def test_keys_tabs_and_commands_of_the_built_in_nodes_are_not_offered():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from cluster.causes.descriptions import format_seconds
+from cluster.causes.participants import is_node
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
@@ -19,6 +20,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     state = ui.of(DebuggerState)
     branch = view.branch
     at = format_seconds(selection.at_us(view, ui)) if branch.rows else ""
+    node_count = sum(map(is_node, branch.nodes))  # clients and services also have columns
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
         [(f"step {selection.step(view, ui):,}", "title"), (f" of {branch.steps:,}" if branch.over else "", "dim")],
@@ -28,7 +30,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             if view.is_live or state.is_timeline_tab
             else [[("branch ", "dim"), (branch.name, "title" if branch.parent else "text")]]
         ),
-        *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(len(branch.nodes), "node"), "dim")]]),
+        *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(node_count, "node"), "dim")]]),
     ]
     tabs = tab_spans(ui, width) if state.is_timeline_tab else []
     room = width - width_of(tabs) - bool(tabs)
