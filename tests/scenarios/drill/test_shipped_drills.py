@@ -7,7 +7,8 @@ import re
 
 import pytest
 
-from scenarios.catalog import incident_file, load_specs
+from scenarios.catalog import incident_file, load_incident, load_specs
+from scenarios.drill.factory import plan_drill
 
 SPECS = load_specs()
 TEXT_CHARS_MAX = 66  # what the diagnosis dialog shows on one line of an 80-column terminal
@@ -65,6 +66,12 @@ def test_wrong_diagnoses_are_numerous_explained_and_similar_in_length(spec):
 def test_wording_does_not_identify_the_right_diagnosis(measure):
     # With eight choices, chance gives 3 of 24, with a standard deviation of 1.6.
     assert count_wins(measure) <= len(SPECS) / 4
+
+
+def test_crashed_coordinator_does_not_identify_the_root_cause_at_level_1():
+    spec = load_incident("2pc-in-doubt").spec
+    for seed in range(30):
+        assert sum("coordinator" in text.lower() for text in plan_drill(spec, seed, 1).choice_texts) >= 3
 
 
 @each_spec
