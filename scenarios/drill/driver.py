@@ -17,6 +17,8 @@ from scenarios.drill.observations import AlertState, BatchObservation
 from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import BatchResult
 
+# What `Driver.change_setting` returns for a change that affects the running batch.
+APPLIED_IMMEDIATELY = "applied immediately"
 # Receives the result of an injected fault once it is known.
 ResultCallback = Callable[[str], None]
 

@@ -16,7 +16,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import msgspec
@@ -176,6 +176,14 @@ def fixed_settings(spec: IncidentSpec) -> Settings:
         for setting in spec.settings
         if setting.fixed != setting.broken and not setting.configures_failure
     )
+
+
+def is_measured_fix(spec: IncidentSpec, effects: Effects, settings: Mapping[str, str]) -> bool:
+    """Return whether `settings` include a measured fix, and otherwise only broken, fixed or harmless values."""
+    assignments = {f"{name}={value}" for name, value in settings.items()}
+    fixes = [effects.minimal_fix, *(run.settings for run in effects.single_settings if run.is_fix)]
+    known = {f"{setting.name}={value}" for setting in spec.settings for value in (setting.broken, setting.fixed)}
+    return any(fix and {*fix} <= assignments <= {*fix, *known, *effects.harmless} for fix in fixes)
 
 
 def find_minimal_fix(settings: Settings, is_fix: Callable[[Settings], bool]) -> Settings:

@@ -6,6 +6,7 @@ There are two kinds of drill: an incident from the catalog, and the lab drill, a
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 from cluster.core.errors import UsageError
@@ -15,7 +16,7 @@ from scenarios.drill.actions import DrillAction, is_basic_script
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
 from scenarios.drill.driver import Driver
-from scenarios.drill.effects import load_shipped
+from scenarios.drill.effects import is_measured_fix, load_shipped
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.lab import faults
@@ -63,6 +64,7 @@ def create_session(
 ) -> DrillSession:
     """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`."""
     journal = Journal(listener)
+    measured = None if spec.slug == faults.LAB else load_shipped(spec.slug)
     driver: Driver
     if spec.slug == faults.LAB:
         rubric = build_lab_rubric(plan.seed, plan.level)
@@ -72,5 +74,8 @@ def create_session(
         )
     else:
         driver = IncidentDriver(spec, plan, runs, scale, backends, journal, AlertMonitor(spec, scale, journal.page))
-        rubric = build_rubric(spec, plan.level, load_shipped(spec.slug))
-    return DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
+        rubric = build_rubric(spec, plan.level, measured)
+    session = DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints), rubric)
+    if measured is not None:
+        session.is_measured_fix = partial(is_measured_fix, spec, measured)
+    return session

@@ -64,8 +64,8 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         if other:
             parts.append(format_count(other, "other correctness failure" if count else "correctness failure"))
         if shares:
-            extent = "only" if len(batches) == 1 else "at worst"
-            parts.append(f"{extent} {min(shares):.0%} of requests served")
+            period = "" if len(batches) == 1 else " in the worst batch"
+            parts.append(f"only {min(shares):.0%} of requests served{period}")
         return ", ".join(parts)
 
     def describe_batch(self, batch: BatchResult) -> str:

@@ -22,7 +22,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.catalog import pack_directory
 from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
-from scenarios.drill.driver import ResultCallback
+from scenarios.drill.driver import APPLIED_IMMEDIATELY, ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
@@ -303,7 +303,7 @@ class IncidentDriver:
         is_live = next(toggle.is_live for toggle in self._spec.settings if toggle.name == name)
         if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
-            return "applied immediately"
+            return APPLIED_IMMEDIATELY
         return "applies from the next request batch"
 
     def restart(self, name: str) -> str:

@@ -15,14 +15,17 @@ class SearchResult(msgspec.Struct, frozen=True):
     Attributes:
         entries: The newest `MATCHES_MAX` matches, oldest first.
         counts: The number of matches in each batch that was searched, by batch number.
+        earlier_entries: `entries` without the latest batch. A rerun of that batch restores the lines that it displaced.
     """
 
     phrase: str = ""
     entries: tuple[LogEntry, ...] = ()
     counts: dict[int, int] = {}
+    earlier_entries: tuple[LogEntry, ...] = ()
 
     def with_batch(self, number: int, observation: BatchObservation) -> SearchResult:
         """Return the result extended by a later batch, which replaces an earlier run with the same number."""
         matches = observation.entries(number, self.phrase)
-        earlier = [entry for entry in self.entries if entry.batch != number]
-        return SearchResult(self.phrase, (*earlier, *matches)[-MATCHES_MAX:], self.counts | {number: len(matches)})
+        earlier = self.earlier_entries if number in self.counts else self.entries
+        counts = self.counts | {number: len(matches)}
+        return SearchResult(self.phrase, (*earlier, *matches)[-MATCHES_MAX:], counts, earlier)

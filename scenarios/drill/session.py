@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 
 from msgspec.structs import replace
@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from scenarios.drill.actions import DrillAction, Verb, is_basic_script
 from scenarios.drill.changes import list_changes
 from scenarios.drill.console import COMPARISON_NOTICE, Console
-from scenarios.drill.driver import Driver, ResultCallback
+from scenarios.drill.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Remark, Rubric, current_pins, last_action
@@ -26,6 +26,7 @@ from scenarios.drill.scoring import CURRENT_RULES
 from scenarios.records.outcome import AlertFired
 
 LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
+BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
 
 
 class DrillSession:
@@ -35,6 +36,8 @@ class DrillSession:
         interactive: Whether a trainee is present, so that only `resolve` ends the drill early. Otherwise the drill also
             ends once the service has recovered and the script has finished.
         required_scale: Returns the time scale that the host needs at its current load. May block briefly.
+        core_share: Returns the share of a core that a CPU-bound process gets at present. May block briefly.
+        is_measured_fix: Returns whether the given settings are known to fix the incident on a quiet host.
         is_comparing: Whether the comparison batch has started. That extra batch runs last, without mitigations.
     """
 
@@ -60,6 +63,8 @@ class DrillSession:
         self._may_start_batch.set()
         self.interactive = False
         self.required_scale: Callable[[], float] = lambda: 1.0
+        self.core_share: Callable[[], float] = lambda: 1.0
+        self.is_measured_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
         self.is_comparing = False
 
     # ---- running the drill
@@ -154,13 +159,22 @@ class DrillSession:
                 return
 
     async def _run_sampling_load(self, batch: Batch) -> BatchResult:
-        """Run a batch, and mark it invalid if the host was overloaded in more than half of the load samples."""
+        """Run a batch, and mark it invalid if the host was overloaded in more than half of the load samples.
+
+        `required_scale` detects only a load that delays timers. A lower load can still starve a service that needs more
+        CPU time, so a batch that fails despite a measured fix is invalid on any busy host.
+        """
         samples: list[float] = []
+        core_shares: list[float] = []
+        has_fix = batch.affected and self.is_measured_fix(self._driver.settings)
+        interventions = self._count_interventions()
 
         async def sample() -> None:
             while True:
                 await asyncio.sleep(LOAD_SAMPLE_INTERVAL_S)
                 samples.append(await asyncio.to_thread(self.required_scale))
+                if has_fix:
+                    core_shares.append(await asyncio.to_thread(self.core_share))
 
         async with asyncio.TaskGroup() as tasks:
             sampler = tasks.create_task(sample())
@@ -169,7 +183,17 @@ class DrillSession:
             finally:
                 sampler.cancel()
         overloaded = sum(scale > max(1.0, self._scale) for scale in samples)
-        return replace(result, host_overloaded=2 * overloaded > len(samples))
+        was_busy = 2 * sum(share < BUSY_CORE_SHARE for share in core_shares) > len(core_shares)
+        was_starved = was_busy and not result.clean and self._count_interventions() == interventions
+        return replace(result, host_overloaded=was_starved or 2 * overloaded > len(samples))
+
+    def _count_interventions(self) -> int:
+        """Count the restarts, immediate setting changes and injected faults, each of which can disturb a batch."""
+        restarts = sum(record.action.verb == Verb.RESTART for record in self.actions)
+        changes = sum(
+            record.action.verb == Verb.MITIGATE and record.result == APPLIED_IMMEDIATELY for record in self.actions
+        )
+        return restarts + changes + sum(remark.kind == "inject" for remark in self.remarks)
 
     # ---- commands of the trainee and the instructor
 

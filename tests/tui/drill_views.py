@@ -75,6 +75,7 @@ STARTING = DrillView(
     detail_question=build_rubric(CARD, PLAN.level).detail_question,
     objective=CARD.report.task,
     batches_max=24,
+    impact_unit=CARD.drill.impact.many,
     hint_cost=4,
     settings=SETTINGS,
     root_causes=PLAN.choice_texts,

@@ -33,7 +33,7 @@ from tui.cli.incident_options import (
 )
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home, effects_home
-from tui.modes.incidents.time_scale import measure_scale, measure_uncapped_scale
+from tui.modes.incidents.time_scale import measure_core_share, measure_scale, measure_uncapped_scale
 
 if TYPE_CHECKING:
     from scenarios.drill.actions import DrillAction
@@ -114,6 +114,8 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
+@click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
+@click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @run_options
 def command(
     slug: str,
@@ -127,6 +129,8 @@ def command(
     script: str,
     name: str,
     out: str | None,
+    theme: str,
+    ascii_only: bool,
     seed: int | None,
     scale: float | None,
     backends: tuple[str, ...],
@@ -206,6 +210,8 @@ def command(
         trainee=trainee,
         result_file=sink.absolute_path,
         on_finished=sink.add,
+        theme=theme,
+        ascii_only=ascii_only,
     )
     return _run_and_report(options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json)
 
@@ -310,6 +316,7 @@ def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillActio
         lambda text: _print_event(time.monotonic() - began_s, text),
     )
     session.required_scale = partial(measure_uncapped_scale, spec.scenario.core_share)
+    session.core_share = measure_core_share
     session.interactive = interactive
     if checkpoint is not None:
         session.resume(checkpoint)
@@ -373,13 +380,14 @@ def _run_full_screen_drill(options: DrillOptions) -> bool:
 
     require_terminal()
     drill = DrillRun(options)
-    interrupted = asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, has_lab=False)))
+    ui = UiState(screen=CONSOLE_SCREEN, has_lab=False, ascii=options.ascii_only)
+    interrupted = asyncio.run(_run_console(drill, ui, options.theme))
     if drill.last_saved is None and not interrupted:
         print_progress("drill not scored: you quit before it finished")
     return interrupted
 
 
-async def _run_console(drill: DrillRun, ui: UiState) -> bool:
+async def _run_console(drill: DrillRun, ui: UiState, theme: str) -> bool:
     """Run the on-call console. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
@@ -396,7 +404,7 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
             )
 
     session = IdleSession()
-    app = build_app(session, EMPTY, ui, "", DashboardOptions([DrillMode(drill)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([DrillMode(drill)], begin))
     interrupted = True
     try:
         interrupted = bool(await run_app(app, session)) or _is_terminal_lost()

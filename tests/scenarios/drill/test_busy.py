@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from itertools import count
+from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from scenarios.catalog import load_incident
 from scenarios.drill import session
-from scenarios.drill.factory import plan_drill
+from scenarios.drill.actions import DrillAction, Verb
+from scenarios.drill.factory import create_session, plan_drill
+from scenarios.drill.plan import Batch
+from scenarios.drill.scoring import BatchResult
 from tests.scenarios.drill.fakes import LoadSampledSession
 
 CARD = load_incident("stale-lock-holder").spec
@@ -35,3 +40,54 @@ async def test_batch_is_busy_if_most_samples_exceed_the_time_scale(
     await drill.run()
     assert {batch.host_overloaded for batch in drill.batches} == {busy}
     assert [batch.number for batch in drill.batches][:2] == ([1, 1] if busy else [1, 2])
+
+
+@pytest.mark.parametrize(
+    ("has_fix", "core_share", "served", "is_injected", "is_overloaded"),
+    [
+        (True, 0.2, 0.1, False, True),
+        (True, 1.0, 0.1, False, False),
+        (True, 0.2, 1.0, False, False),
+        (False, 0.2, 0.1, False, False),
+        (True, 0.2, 0.1, True, False),
+    ],
+    ids=["starved", "quiet host", "clean", "no fix", "injected fault"],
+)
+async def test_failure_of_a_measured_fix_on_a_busy_host_is_not_scored(
+    has_fix: bool,
+    core_share: float,
+    served: float,
+    is_injected: bool,
+    is_overloaded: bool,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 3))
+    drill.core_share = lambda: core_share
+    drill.is_measured_fix = lambda settings: has_fix
+    drill.perform(DrillAction(Verb.MITIGATE, "fencing=on"))
+    default_result = drill.driver.result
+
+    def result(batch: Batch) -> BatchResult:
+        if is_injected:
+            drill.add_remark("inject", "pause w1 3s")
+        return replace(default_result(batch), served=served if batch.affected else 1.0)
+
+    drill.driver.result = result
+    await drill.run()
+    assert {batch.host_overloaded for batch in drill.batches if batch.affected} == {is_overloaded}
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_fix"),
+    [
+        ({}, False),
+        ({"coord_log": "replicated"}, False),
+        ({"coordinator": "raft", "coord_log": "replicated"}, True),
+        ({"coordinator": "raft", "coord_log": "replicated", "lock_scope": "table"}, False),
+    ],
+)
+def test_measured_fix_excludes_partial_fixes_and_unmeasured_changes(changes: dict[str, str], is_fix: bool) -> None:
+    spec = load_incident("2pc-in-doubt").spec
+    drill = create_session(spec, plan_drill(spec, 21, 1), (), Path("/nowhere"), 1.0, {}, lambda text: None)
+    assert drill.is_measured_fix(spec.variant_settings("broken") | changes) == is_fix

@@ -68,3 +68,19 @@ def test_invalid_script_is_rejected_before_the_drill_starts(
         script.write_bytes(saved)
     assert run(["drill", "stale-lock-holder", "--script", str(script), "--runs", str(tmp_path)]) == USAGE
     assert why.format(script=script) in capsys.readouterr().err
+
+
+def test_display_options_reach_the_console(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    shown = []
+
+    async def run_console(drill, ui, theme: str) -> bool:
+        shown.append((ui.ascii, theme))
+        return False
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("tui.cli.dashboard.require_terminal", lambda: None)
+    monkeypatch.setattr("tui.cli.drill._supports_full_screen", lambda: True)
+    monkeypatch.setattr("tui.cli.drill._run_console", run_console)
+    run(["drill", "stale-lock-holder", "--scale", "1", "--ascii", "--theme", "paper"])
+    assert shown == [(True, "paper")]

@@ -21,10 +21,9 @@ from tui.modes.drill.console_context import ConsoleContext, Drill
 from tui.modes.drill.copy_text import selected_text
 from tui.modes.drill.dialog_controls import DialogControls
 from tui.modes.drill.log_controls import LogControls
-from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
-from tui.modes.drill.panes.dialog import LETTERS
-from tui.modes.drill.panes.rendering import is_log_filtered, is_searching_all_batches, selected_name_index
-from tui.modes.drill.reducer import clear_stale_selection, sync_with_drill
+from tui.modes.drill.panes import alerts, changes, metrics, mitigations, processes, root_cause, score, timeline
+from tui.modes.drill.panes.rendering import is_log_filtered, selected_name_index
+from tui.modes.drill.reducer import anchor_selection, clear_stale_selection, sync_with_drill
 from tui.modes.drill.view import (
     ALERTS_PANE,
     CHANGES_PANE,
@@ -123,7 +122,8 @@ class DrillController(Controller):
         }
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        return sync_with_drill(clear_stale_selection(before, ui), self._console.view)
+        view = self._console.view
+        return anchor_selection(sync_with_drill(clear_stale_selection(before, ui), view), view)
 
     def row_text(self) -> str:
         return selected_text(self._console.view, self._store.ui)
@@ -161,7 +161,7 @@ class DrillController(Controller):
         elif action.name != "select-root-cause":
             self._handlers[action.name]()
         elif self._console.state.dialog == "diagnose" and key:
-            self._dialogs.select_option(LETTERS.index(key[-1].upper()))
+            self._dialogs.select_root_cause(key[-1].upper())
 
     def _acknowledge(self) -> None:
         self._console.execute("ack")
@@ -175,11 +175,7 @@ class DrillController(Controller):
         elif self._dashboard.focused_pane() in SCROLLING_PANES:
             self._scroll(by)
         elif self._dashboard.focused_pane() == "log":
-            entries = log.entries(self._console.view, store.ui)
-            index = max(0, log.selected_index(entries, store.ui) + by)
-            if not is_searching_all_batches(store.ui):
-                self._log.keep_current_batch()
-            self._console.update_state(selected_line="" if index >= len(entries) - 1 else entries[index].reference)
+            self._log.move(by)
         elif names := self._row_names():
             selected = (
                 changes.selected_index(self._console.view, store.ui)
@@ -202,7 +198,7 @@ class DrillController(Controller):
         self.move(ALL_LINES)
         newest = self._console.view.batches[-1:]
         if self._dashboard.focused_pane() == "log" and newest and self._console.state.batch == newest[0].number:
-            self._console.update_state(batch=0)
+            self._console.update_state(batch=0, selected_line="")
 
     def _row_names(self) -> list[str]:
         """Return the names of the selectable rows in the focused pane."""

@@ -21,13 +21,14 @@ from scenarios.drill.debrief import (
     last_note,
     list_injected_faults,
 )
-from scenarios.drill.effects import Effects
+from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import DrillLog
+from scenarios.drill.log import DrillLog, last_action
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
 from scenarios.drill.postmortem.facts import IncidentFacts
+from scenarios.drill.rating import Rating
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.view import (
     Debrief,
@@ -63,6 +64,8 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
     """
     log = drill.log
     score = drill.score
+    meter = ImpactMeter.for_drill(log, spec.drill)
+    severity = last_action(log.actions, Verb.SEVERITY)
     return Debrief(
         slug=spec.slug,
         title=spec.scenario.title,
@@ -71,7 +74,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         unscored_reason=score.unscored_reason,
         recovered=score.recovered,
         parts=tuple(ScorePart(*part) for part in explain_parts(drill, spec)),
-        batches=_batches(log),
+        batches=_batches(log, meter),
         events=tuple(build_timeline(log, spec.drill)),
         root_cause=log.plan.root_cause,
         diagnosis=score.diagnosis,
@@ -79,7 +82,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         ruled_out_by=explain_wrong_diagnosis(spec, score.diagnosis_id),
         evidence=describe_evidence(log),
         key_signal=" ".join(spec.drill.key_evidence.split()),
-        mitigations=_mitigations(drill, spec),
+        mitigations=_mitigations(drill, spec, meter),
         lesson=" ".join(spec.drill.lesson.split()),
         action_items=_action_items(IncidentFacts(drill, spec)),
         setting_effects=_effects_of_single_settings(log, measured),
@@ -93,6 +96,9 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         pins=score.pins,
         detail=_detail(drill),
         command_argument=command_argument(spec.slug),
+        impact_unit=meter.many,
+        severity=int(severity.action.argument) if severity is not None else None,
+        expected_severity=spec.drill.severity,
     )
 
 
@@ -107,15 +113,22 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
             measured.classify(effect),
             effect.violations,
             effect.settings[0] in trainee_settings,
-            measured.describe_served(effect),
+            _explain_served(measured, effect),
         )
         for effect in measured.single_settings
     )
 
 
-def _mitigations(drill: SavedDrill, spec: IncidentSpec) -> tuple[Mitigation, ...]:
+def _explain_served(measured: Effects, effect: Measurement) -> str:
+    """Describe the served share, and name it as the reason if a setting is rated worse despite fewer violations."""
+    shares = measured.describe_served(effect)
+    if measured.classify(effect) is Rating.WORSENS and effect.violations < measured.unmitigated.violations:
+        return f"fewer violations, but it stops serving requests ({shares})"
+    return shares
+
+
+def _mitigations(drill: SavedDrill, spec: IncidentSpec, meter: ImpactMeter) -> tuple[Mitigation, ...]:
     """List the trainee's changes with their observed effect. Changes that applied to the same batch form one entry."""
-    meter = ImpactMeter.for_drill(drill.log, spec.drill)
     descriptions = {setting.name: " ".join(setting.help.split()) for setting in spec.settings}
     mitigations = []
     for group in group_changes(drill.log):
@@ -142,7 +155,7 @@ def _detail(drill: SavedDrill) -> DebriefedDetail | None:
     )
 
 
-def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
+def _batches(log: DrillLog, meter: ImpactMeter) -> tuple[DebriefedBatch, ...]:
     """Summarize each batch, with the letters of the actions taken between its start and the start of the next."""
     batches = []
     for index, result in enumerate(log.batches):
@@ -161,6 +174,7 @@ def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
                 list_injected_faults(result),
                 "".join(dict.fromkeys(paged + letters)),
                 result.served,
+                meter.count([result]),
             )
         )
     return tuple(batches)

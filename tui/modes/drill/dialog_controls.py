@@ -7,11 +7,11 @@ from scenarios.drill.overview import SEVERITIES
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.log_controls import LogControls
 from tui.modes.drill.panes.dialog import LETTERS
-from tui.modes.drill.state import Dialog
+from tui.modes.drill.state import NO_SELECTION, Dialog
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
 
-RESOLVE_SUMMARY_HINT = "State the root cause and evidence. Press enter to resolve or esc to go back."
+RESOLVE_SUMMARY_HINT = "Optional: state the root cause. Press enter to resolve or esc to go back."
 SUMMARY_HINT = "Summarize the incident in one sentence. Press enter to save or esc to cancel."
 UPDATE_HINT = "State the impact and what you are doing about it. Press enter to post or esc to cancel."
 DETAIL_HINT = "Type the name that the logs or changes show. Press enter to save, or esc to answer later."
@@ -32,10 +32,13 @@ class DialogControls:
         pane = self._store.ui.pane
         if dialog in ("hint", "resolve", "severity") and not self._require_page():
             return
-        index = {"diagnose": view.diagnosis_index or 0, "severity": (view.severity or 1) - 1}.get(dialog, 0)
+        # These dialogs ask for a judgement, so they preselect only the trainee's own earlier answer.
+        answers = {"diagnose": view.diagnosis_index, "severity": view.severity - 1 if view.severity else None}
+        index = answers.get(dialog, 0)
         self._store.dispatch(r.PaneChosen(1, to=1))
-        self._console.update_state(dialog=dialog, previous_pane=pane)
-        self.select_option(index)
+        self._console.update_state(dialog=dialog, previous_pane=pane, dialog_index=NO_SELECTION)
+        if index is not None:
+            self.select_option(index)
 
     def _require_page(self) -> bool:
         """Return whether the trainee has been paged, and show a notice if not."""
@@ -60,6 +63,13 @@ class DialogControls:
             dialog_value=view.settings[index].current if dialog == "mitigate" and view.settings else "",
         )
 
+    def select_root_cause(self, letter: str) -> None:
+        offered = LETTERS[: len(self._console.view.root_causes)]
+        if letter in offered:
+            self.select_option(offered.index(letter))
+        else:
+            self._dashboard.show_toast(f"there is no root cause {letter}; press A to {offered[-1:]}", bad=True)
+
     def cycle_value(self, by: int) -> None:
         settings = self._console.view.settings
         if self._console.state.dialog == "mitigate" and settings:
@@ -72,6 +82,9 @@ class DialogControls:
         view = self._console.view
         state = self._console.state
         match state.dialog:
+            case "diagnose" | "severity" if state.dialog_index == NO_SELECTION:
+                self._dashboard.show_toast("nothing is selected; select an option with its key or with ↑ ↓")
+                return
             case "diagnose" if view.root_causes:
                 line = f"diagnose {LETTERS[state.dialog_index]}"
             case "mitigate" if view.settings:

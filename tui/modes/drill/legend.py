@@ -10,7 +10,7 @@ from tui.widgets.legend import Legend, Symbol
 _BATCHES = {
     BatchState.RUNNING: "batch running",
     BatchState.CLEAN: "batch of requests with no violations",
-    BatchState.IMPACTED: "batch of requests with violations (count shown)",
+    BatchState.IMPACTED: "batch of requests with customer impact (count shown)",
     BatchState.UNSCORED: "not scored: the host was overloaded",
 }
 _DRILL_BATCHES = [

@@ -8,6 +8,7 @@ from tui.modes.drill.panes import log
 from tui.modes.drill.panes.rendering import is_searching_all_batches
 from tui.modes.drill.view import (
     LOG_PANE,
+    BatchState,
 )
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
@@ -39,6 +40,15 @@ class LogControls:
         batch = self._console.view.shown_batch(self._console.state.batch)
         if batch is not None:
             self._console.update_state(batch=batch.number)
+
+    def move(self, by: int) -> None:
+        """Move the selection, and stop following new lines and batches."""
+        entries = log.entries(self._console.view, self._store.ui)
+        index = min(max(0, log.selected_index(entries, self._store.ui) + by), len(entries) - 1)
+        if not is_searching_all_batches(self._store.ui):
+            self.keep_current_batch()
+        if entries:
+            self._console.update_state(selected_line=entries[index].reference)
 
     def show_other_batch(self, by: int) -> None:
         """Show the previous or next batch, and load its log. A search is narrowed to that batch."""
@@ -97,17 +107,22 @@ class LogControls:
 
     def pin(self) -> None:
         """Pin or unpin the selected log line. If the log is not focused, only focus it."""
-        entry = log.selected_entry(self._console.view, self._store.ui)
+        view = self._console.view
+        entry = log.selected_entry(view, self._store.ui)
         if self._store.ui.pane != LOG_PANE:
             self._console.focus(LOG_PANE)
             self._dashboard.show_toast("select a log line with ↑ ↓, then press e to pin it")
         elif entry is None:
             self._dashboard.show_toast("no log line selected", bad=True)
+        elif view.is_superseded(entry) and entry.reference not in view.pins:
+            self._dashboard.show_toast(f"batch {entry.batch} was run again; select a line of the new run", bad=True)
+        elif self._is_following_running_batch():  # the line may have arrived after the trainee last read the screen
+            self.move(0)
+            self._dashboard.show_toast("stopped following the log; check the selected line, then press e to pin it")
         else:
-            # Stop following new lines, so that pressing the key again acts on the same line.
-            if not is_searching_all_batches(self._store.ui):
-                self.keep_current_batch()
-            self._console.update_state(selected_line=entry.reference)
-            self._console.execute(
-                f"{'unpin' if entry.reference in self._console.view.pins else 'pin'} {entry.reference}"
-            )
+            self.move(0)  # pressing the key again must act on the same line
+            self._console.execute(f"{'unpin' if entry.reference in view.pins else 'pin'} {entry.reference}")
+
+    def _is_following_running_batch(self) -> bool:
+        batch = self._console.view.shown_batch(self._console.state.batch)
+        return not self._console.state.selected_line and batch is not None and batch.state == BatchState.RUNNING

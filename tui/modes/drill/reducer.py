@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from tui.modes.drill.panes import log
+from tui.modes.drill.panes.rendering import is_focused, is_searching_all_batches
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import UiState
@@ -44,13 +46,33 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         state,
         disabled_actions=tuple(name for name, disabled in is_disabled.items() if disabled),
         batch=state.batch if state.batch in known else 0,
+        has_seen_metrics=state.has_seen_metrics or (bool(drill.pages) and is_focused(ui, "batch_metrics")),
     )
     return ui.updated(state)
 
 
 def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
-    """Clear the selected row when another pane is focused or the search text is edited."""
+    """Clear the selected row when another pane is focused or the log filter changes."""
     is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.kind == "/"
-    if ui.pane != before.pane or (is_searching and ui.prompt is not before.prompt):
+    if ui.pane != before.pane or ui.filter != before.filter or (is_searching and ui.prompt is not before.prompt):
         return ui.changed(DrillState, selected_line="", selected_name="")
     return ui
+
+
+def anchor_selection(ui: UiState, drill: DrillView) -> UiState:
+    """Keep a copy of the selected log line, so that the selection survives changes of the list.
+
+    A search does not follow new lines: its newest match is selected as soon as the search text is confirmed.
+    """
+    state = ui.of(DrillState)
+    if state.selected_entry is not None and state.selected_entry.reference == state.selected_line:
+        return ui
+    entry = None
+    if state.selected_line:
+        found = log.matches(drill, ui).entries
+        entry = next((entry for entry in found if entry.reference == state.selected_line), None)
+    elif is_searching_all_batches(ui) and is_focused(ui, "log") and ui.prompt is None:
+        entry = next(reversed(log.matches(drill, ui).entries), None)
+    if entry is not None:
+        return ui.changed(DrillState, selected_line=entry.reference, selected_entry=entry)
+    return ui if state.selected_entry is None else ui.changed(DrillState, selected_entry=None)

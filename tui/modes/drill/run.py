@@ -28,6 +28,7 @@ from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.effects import load_effects
 from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, save, score_and_save
+from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.log_archive import archive_logs
 from scenarios.drill.overview import describe_service
@@ -41,7 +42,7 @@ from scenarios.run.runner import choose_seed
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
-from tui.modes.incidents.time_scale import measure_uncapped_scale
+from tui.modes.incidents.time_scale import measure_core_share, measure_uncapped_scale
 
 REPORT_PERIOD_S = 0.5  # interval between view updates
 
@@ -62,6 +63,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         trainee: The name that is stored in the result.
         result_file: The file that `--out` names.
         on_finished: Called with each drill as soon as it is scored. It must not raise.
+        theme: The console's color theme; "" for the configured one.
     """
 
     spec: IncidentSpec
@@ -78,6 +80,8 @@ class DrillOptions(msgspec.Struct, frozen=True):
     trainee: str = ""
     result_file: str = ""
     on_finished: Callable[[SavedDrill], None] = lambda drill: None
+    theme: str = ""
+    ascii_only: bool = False
 
 
 class DrillRun:
@@ -113,6 +117,7 @@ class DrillRun:
         )
         session.interactive = True
         session.required_scale = partial(measure_uncapped_scale, options.spec.scenario.core_share)
+        session.core_share = measure_core_share
         return session
 
     # ---- lifecycle --------------------------------------------------------------------------------------------------
@@ -264,9 +269,10 @@ class DrillRun:
         now_s = time.monotonic() - self._began_s
         interval_s = LEVELS[self._plan.level].batch_interval_s * self._options.scale
         last_arguments = {record.action.verb: record.action.argument for record in session.actions}
-        batches = self._batches()
-        changes = session.changes
         log = session.log()
+        meter = ImpactMeter.for_drill(log, spec.drill)
+        batches = self._batches(meter)
+        changes = session.changes
         page_s = session.alerts[0].at_s if session.alerts else session.now_s
         updated_s = session.updates[-1].at_s if session.updates else page_s
         hints_used = sum(record.action.verb == Verb.HINT for record in session.actions)
@@ -279,6 +285,7 @@ class DrillRun:
             now_s=now_s,
             next_batch_in_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
             batches=batches,
+            impact_unit=meter.many,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
             search=self._search_result,
             older_batch=self._older_batch,
@@ -338,10 +345,10 @@ class DrillRun:
         ]
         return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
 
-    def _batches(self) -> tuple[Batch, ...]:
+    def _batches(self, meter: ImpactMeter) -> tuple[Batch, ...]:
         session = self._session
         batches = [
-            replace(_batch_view(result), observation=observation)
+            replace(_batch_view(result), observation=observation, impact=meter.count([result]))
             for result, observation in zip(session.batches, session.observations, strict=True)
         ]
         if (observation := session.live_observation) is not None and session.current_batch is not None:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Literal
 
+from scenarios.drill.observations import LogEntry
 from tui.state import ModeState
 
 CONSOLE_SCREEN = "console"  # the on-call console, as `UiState.screen` names it
+NO_SELECTION = -1
 
 Dialog = Literal["diagnose", "mitigate", "hint", "resolve", "severity", "service", "pins"]
 
@@ -16,14 +18,16 @@ class DrillState(ModeState, frozen=True):
 
     Attributes:
         dialog: The open dialog; "" for none.
-        dialog_index: The selected line of the dialog.
+        dialog_index: The selected line of the dialog, or `NO_SELECTION`.
         dialog_value: In the mitigate dialog, the selected value of the setting on that line.
         selected_line: The reference of the selected log line, such as `4:ledger/payd:12`; "" for the newest line.
+        selected_entry: A copy of that line, which stays listed if newer matches or a rerun of its batch displace it.
         searches_all_batches: Whether the text filter applies to the whole drill instead of the displayed batch.
         selected_name: The selected metric, process or change log entry.
         batch: The number of the displayed batch (one run of the workload); 0 for the newest.
         process_filter: The process by which the log is filtered.
         previous_pane: The 1-based number of the pane that was focused before the dialog opened.
+        has_seen_metrics: Whether the METRICS pane has had the focus since the first page.
         disabled_actions: The names of the key actions that currently have no effect.
     """
 
@@ -31,9 +35,11 @@ class DrillState(ModeState, frozen=True):
     dialog_index: int = 0
     dialog_value: str = ""
     selected_line: str = ""
+    selected_entry: LogEntry | None = None
     searches_all_batches: bool = False
     selected_name: str = ""
     batch: int = 0
     process_filter: str = ""
     previous_pane: int = 1
+    has_seen_metrics: bool = False
     disabled_actions: tuple[str, ...] = ()

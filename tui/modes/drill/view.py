@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.drill.observations import AlertState, BatchObservation, Change
+from scenarios.drill.observations import AlertState, BatchObservation, Change, LogEntry
 from scenarios.drill.rating import Rating
 from scenarios.drill.score import AssessedPin
 from scenarios.drill.search import SearchResult
@@ -34,6 +34,7 @@ class Batch(msgspec.Struct, frozen=True):
         began_s: Start time, relative to the start of the drill.
         observation: Observed metrics and processes. Only the latest batch keeps its log lines.
         served: Fraction of the expected requests that were served.
+        impact: The customer impact in the incident's business unit; None if it is counted in violations.
     """
 
     number: int
@@ -42,6 +43,7 @@ class Batch(msgspec.Struct, frozen=True):
     began_s: float = 0.0
     observation: BatchObservation = BatchObservation()
     served: float = 1.0
+    impact: int | None = None
 
 
 class Page(msgspec.Struct, frozen=True):
@@ -77,6 +79,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
         action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
             `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks the first page.
         served: Fraction of the expected requests that were served.
+        impact: As in `Batch`.
     """
 
     number: int
@@ -85,6 +88,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
     faults: tuple[str, ...] = ()
     action_letters: str = ""
     served: float = 1.0
+    impact: int | None = None
 
 
 class LostPoints(msgspec.Struct, frozen=True):
@@ -163,6 +167,9 @@ class Debrief(msgspec.Struct, frozen=True):
         detail: The trainee's answer to the detail question; None if no detail was scored.
         command_argument: The slug or path that names the incident on the command line.
         warnings: Why a file of measured effects could not be used.
+        impact_unit: What the impact of a batch counts, in the plural.
+        severity: The severity that the trainee set last.
+        expected_severity: The severity that the incident deserves.
     """
 
     slug: str
@@ -195,6 +202,9 @@ class Debrief(msgspec.Struct, frozen=True):
     detail: DebriefedDetail | None = None
     command_argument: str = ""
     warnings: tuple[str, ...] = ()
+    impact_unit: str = "violations"
+    severity: int | None = None
+    expected_severity: int | None = None
 
 
 class DrillView(ModeView, frozen=True):
@@ -205,6 +215,7 @@ class DrillView(ModeView, frozen=True):
         level: The difficulty, from 1 (easiest) to 3.
         batch_interval_s: Interval between batch starts.
         next_batch_in_s: Time until the next batch, while none is running.
+        impact_unit: What the impact of a batch counts, in the plural.
         older_batch: The older batch whose log has been loaded.
         pages: The pages, oldest first.
         alerts: The present state of each alert that has paged.
@@ -238,6 +249,7 @@ class DrillView(ModeView, frozen=True):
     now_s: float = 0.0
     next_batch_in_s: float = 0.0
     batches: tuple[Batch, ...] = ()
+    impact_unit: str = "violations"
     older_batch: Batch | None = None
     pages: tuple[Page, ...] = ()
     alerts: tuple[AlertState, ...] = ()
@@ -298,12 +310,18 @@ class DrillView(ModeView, frozen=True):
 
     def shown_batch(self, number: int) -> Batch | None:
         """Return a batch by number. For 0, return the newest batch that has log lines, else the newest batch."""
-        if number and self.older_batch is not None and self.older_batch.number == number:
-            return self.older_batch
         if number:
-            return next((batch for batch in reversed(self.batches) if batch.number == number), None)
+            latest_run = next((batch for batch in reversed(self.batches) if batch.number == number), None)
+            loaded = self.older_batch
+            is_loaded = loaded and latest_run and (loaded.number, loaded.began_s) == (number, latest_run.began_s)
+            return loaded if is_loaded else latest_run
         written = [batch for batch in self.batches if batch.observation.lines]
         return written[-1] if written else next(reversed(self.batches), None)
+
+    def is_superseded(self, entry: LogEntry) -> bool:
+        """Return whether a line's batch has been run again, so that its reference now names a different line."""
+        runs = [batch for batch in self.batches if batch.number == entry.batch]
+        return len(runs) > 1 and entry.at_s < runs[-1].began_s
 
     def urgent_parts(self) -> tuple[object, ...]:
         """Return the parts whose changes are painted immediately, even with reduced motion."""

@@ -316,12 +316,12 @@ def test_severity_and_update_need_a_page() -> None:
 
 def test_detail_is_requested_after_the_diagnosis_only_if_the_drill_asks_for_one() -> None:
     driver = Driver(INVESTIGATING)
-    driver.press("d", "enter")
+    driver.press("d", "a", "enter")
     assert driver.ui.prompt is not None
     assert driver.ui.prompt.preview[0].text == INVESTIGATING.detail_question
     driver.press(*"w2", "enter", "d", "t", *"w1", "enter")
     assert driver.drill.commands == ["diagnose A", "detail w2", "detail w1"]
-    assert Driver(replace(INVESTIGATING, detail_question="")).press("d", "enter").prompt is None
+    assert Driver(replace(INVESTIGATING, detail_question="")).press("d", "a", "enter").prompt is None
 
 
 def test_event_that_the_newest_batch_lacks_leads_to_the_last_batch_with_it() -> None:

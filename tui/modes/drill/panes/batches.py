@@ -39,5 +39,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             break
         shown = [*spans, *shown]
     row: list[Span] = [(" batches  ", "dim"), *shown]
+    unit: Span = (f"(✖ {view.impact_unit})  ", "dim")
+    has_count = any(batch.state == BatchState.IMPACTED and batch.violations for batch in view.batches)
+    if has_count and width_of([*row, unit]) + len(status) <= width:
+        row.append(unit)
     gap = max(1, width - width_of(row) - len(status))
     return fit([[*row, (" " * gap, ""), (status, "dim")]], width, height, ascii=ui.ascii)

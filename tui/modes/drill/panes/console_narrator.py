@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.panes.rendering import format_minutes, is_focused
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import BatchState, DrillView
+from tui.modes.drill.state import NO_SELECTION, DrillState
+from tui.modes.drill.view import METRICS_PANE, PANES, BatchState, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
@@ -16,7 +16,10 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 STUCK_BATCHES = 3
 PINS_MIN = 2
 PINS_MAX = 5
-UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
+UNSCORED_NOTICE = (
+    "The last batch (marked ?) is not scored because this host was overloaded. "
+    "If that persists, start a new drill with a larger --scale."
+)
 _DIALOG_ADVICE = {
     "mitigate": "Select a setting with ↑ ↓ and a value with ← →, then press enter. Needless changes cost points.",
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
@@ -44,6 +47,8 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
         )
     if state.dialog == "diagnose" and view.root_causes:
         return _diagnosis_advice(view, state), "text"
+    if state.dialog == "service" and not view.service.components:
+        return "Press esc to go back.", "text"
     if state.dialog:
         return _DIALOG_ADVICE[state.dialog], "text"
     if not view.pages:
@@ -59,6 +64,8 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
 
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
     """Explain that a letter only selects a root cause and that enter submits it."""
+    if state.dialog_index == NO_SELECTION:
+        return f"Press a letter from A to {LETTERS[len(view.root_causes) - 1]} to select a root cause, then enter."
     index = min(state.dialog_index, len(view.root_causes) - 1)
     letter = LETTERS[index]
     if index == view.diagnosis_index:
@@ -85,7 +92,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
     if view.recovered and view.resolve_requested:
         more = " A comparison batch without your mitigations follows." if view.needs_comparison else ""
-        return f"The incident will be resolved if this batch is also clean.{more}", "good"
+        return f"The incident will be resolved when the running batch ends clean.{more}", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"The last two batches had no violations. Press {keys}.", "good"
@@ -152,7 +159,11 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         text = "Select a line that shows the cause or the impact with ↑ ↓, and press e to pin it. Enter follows an ID."
     elif is_focused(ui, "batch_metrics"):
         text = "↑ and ↓ mark deviations from the baseline. Select an event below the charts; enter shows its log lines."
+    elif ui.of(DrillState).has_seen_metrics:
+        text = "Look for the cause in LOG, CHANGES and PROCESSES (tab), or press / to search. Pin evidence with e."
     else:
-        text = "Investigate before you change anything: press tab to go to METRICS, which compares with the baseline."
+        presses = (METRICS_PANE - ui.pane) % len(PANES)
+        keys = "tab" if presses == 1 else f"tab {presses} times"
+        text = f"Investigate before you change anything: press {keys} to go to METRICS and compare with the baseline."
     is_stuck = view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.batch_interval_s
     return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"

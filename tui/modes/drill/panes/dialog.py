@@ -39,7 +39,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             root_causes = [
                 _diagnosis_rows(view, i, width, marked=i == state.dialog_index) for i in range(len(view.root_causes))
             ]
-            shown = [*blocks_around(root_causes, state.dialog_index, height - len(below)), *below]
+            shown = [*blocks_around(root_causes, max(0, state.dialog_index), height - len(below)), *below]
         case "mitigate":
             shown = blocks_around(
                 [
@@ -135,8 +135,10 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
         batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
+    steps = "resolve" if view.summary else "write an optional summary, and enter again to resolve"
+    running = ", and a running batch must also end clean" if view.is_batch_running else ""
     explanation = (
-        "Press enter to resolve. The drill ends after two consecutive clean batches. "
+        f"Press enter to {steps}. The drill ends after two consecutive clean batches{running}. "
         "If the latest batch is not clean, the incident stays open and you lose points."
     )
     checklist = [("Diagnosis", view.diagnosis, "d to diagnose")]

@@ -6,6 +6,7 @@ The pane shows one batch (one run of the service's workload) at a time, or the m
 from __future__ import annotations
 
 import re
+from bisect import bisect
 from collections.abc import Sequence
 from itertools import chain
 
@@ -48,8 +49,22 @@ matches = _Matches().get
 
 
 def entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
-    """Return the log lines that match the filters."""
-    return matches(view, ui).entries
+    """Return the log lines that match the filters. The selected line is listed even if it has been displaced."""
+    found = matches(view, ui).entries
+    selected = ui.of(DrillState).selected_entry
+    if selected is None:
+        return found
+    index = _find_line(found, selected)
+    if index is None:
+        index = bisect(found, selected.at_s, key=lambda entry: entry.at_s)
+        return (*found[:index], selected, *found[index:])
+    return (*found[:index], selected, *found[index + 1 :]) if view.is_superseded(selected) else found
+
+
+def _find_line(shown: Sequence[LogEntry], wanted: LogEntry) -> int | None:
+    """Return the index of the line that has the same reference as `wanted`, or None."""
+    same_number = (index for index, entry in enumerate(shown) if entry.line.number == wanted.line.number)
+    return next((index for index in same_number if shown[index].reference == wanted.reference), None)
 
 
 def _filter_batch(view: DrillView, ui: UiState) -> SearchResult:
@@ -64,8 +79,10 @@ def _filter_batch(view: DrillView, ui: UiState) -> SearchResult:
 def _search_all(view: DrillView, phrase: str) -> SearchResult:
     """Combine the background search with the matches in the newest batches, which it does not cover yet."""
     result = view.search if view.search.phrase == phrase else SearchResult(phrase)
+    numbers = [batch.number for batch in view.batches]
     for batch in view.batches[-2:]:
-        if batch.observation.lines and (batch.state == BatchState.RUNNING or batch.number not in result.counts):
+        may_be_outdated = batch.state == BatchState.RUNNING or numbers.count(batch.number) > 1
+        if batch.observation.lines and (may_be_outdated or batch.number not in result.counts):
             result = result.with_batch(batch.number, batch.observation)
     return result
 

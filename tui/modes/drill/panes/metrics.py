@@ -5,10 +5,10 @@ A batch is one run of the service's workload. The most unusual event counts come
 
 from __future__ import annotations
 
-from scenarios.drill.trends import EventTrend, event_trends, signal_trends
+from scenarios.drill.trends import EventTrend, baseline_of, event_trends, signal_trends
 from tui.modes.drill.panes.charts import chart_rows
 from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_name_index
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
@@ -18,6 +18,7 @@ COLUMN_CELLS = 6
 EVENT_ROWS_MIN = 3  # with the heading; a pane that has no room for these and the charts shows only the events
 EVENT_ROWS_PREFERRED = 6  # the charts grow only if this many rows remain
 CHART_ROWS_MAX = 3
+NO_BASELINE = " No baseline: no healthy batch has been scored."
 
 
 def sorted_metrics(view: DrillView) -> list[EventTrend]:
@@ -32,6 +33,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if trends and height >= 1 + len(trends) + EVENT_ROWS_MIN:
         chart_height = min(CHART_ROWS_MAX, max(1, (height - 1 - EVENT_ROWS_PREFERRED) // len(trends)))
         charts = chart_rows(view, trends, width, chart_height, ascii=ui.ascii)
+        has_unscored = any(batch.state == BatchState.UNSCORED for batch in view.batches)
+        if has_unscored and not baseline_of(view.observed_batches):
+            charts.append(((NO_BASELINE, "dim"),))
     return fit([*charts, *_event_rows(view, ui, width, height - len(charts))], width, height, ascii=ui.ascii)
 
 

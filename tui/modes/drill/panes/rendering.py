@@ -18,11 +18,12 @@ BATCH_GLYPHS = {
 
 
 def batch_status(batch: Batch | DebriefedBatch) -> Span:
-    """Return a batch's status: `✓` clean, `✖10` violations, `↓40%` low throughput only, or `?` not scored."""
+    """Return a batch's status: `✓` clean, `✖10` its impact, `↓40%` low throughput only, or `?` not scored."""
     glyph, style = BATCH_GLYPHS[batch.state]
     if batch.state == BatchState.IMPACTED and not batch.violations:
         return f"↓{batch.served:.0%}", style
-    return f"{glyph}{batch.violations}" if batch.state == BatchState.IMPACTED else glyph, style
+    impact = batch.violations if batch.impact is None else batch.impact
+    return f"{glyph}{impact}" if batch.state == BatchState.IMPACTED and impact else glyph, style
 
 
 def deviation_arrow(deviation: float) -> Span:

@@ -27,6 +27,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         else []
     )
     parts += _detail_parts(debrief.detail) if debrief.detail is not None else []
+    if debrief.expected_severity is not None:
+        declared = f"declared SEV{debrief.severity}" if debrief.severity else "none declared"
+        style = "good" if debrief.severity == debrief.expected_severity else "warn"
+        parts.append(("Severity      ", f"{declared}, expected SEV{debrief.expected_severity}", style))
     parts += [
         (
             f"{'' if index else 'Your pins':<12}{'✓' if pin.relevant else '✗'} ",

@@ -9,6 +9,7 @@ from tui.widgets.drawing.blocks import blocks_around
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 PARAGRAPH_LINES_MAX = 8
+NO_COMPONENTS = "The service is starting. Its components appear here in a few seconds."
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -21,6 +22,8 @@ def blocks(view: DrillView, width: int) -> list[list[Row]]:
     description: list[Row] = [((f" {service.name}", "title"),)]
     for text in filter(None, (service.summary, view.objective and f"Objective: {view.objective}.")):
         description += wrap_to_rows(text, width - 2, "text", " ", lines_max=PARAGRAPH_LINES_MAX)
+    if not service.components:
+        description += [(), *wrap_to_rows(NO_COMPONENTS, width - 2, "dim", " ")]
     result = [[*description, ()]]
     for component in service.components:
         calls = f" → {', '.join(component.calls)}" if component.calls else ""

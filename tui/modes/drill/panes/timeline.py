@@ -46,9 +46,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
     """Render one column per batch. If not all fit, start just before the first batch with customer impact."""
-    cells = max(COLUMN_CELLS, *(len(batch.action_letters) + 1 for batch in debrief.batches))
-    longest_fault = max((len(fault) for batch in debrief.batches for fault in batch.faults), default=0)
-    name_cells = max(NAME_CELLS_MIN, min(longest_fault + 2, width // 2))
+    texts = (text for batch in debrief.batches for text in (batch.action_letters, batch_status(batch)[0]))
+    cells = max(COLUMN_CELLS, *(len(text) + 1 for text in texts))
+    names = (debrief.impact_unit, *(fault for batch in debrief.batches for fault in batch.faults))
+    name_cells = max(NAME_CELLS_MIN, min(max(map(len, names)) + 2, width // 2))
     max_columns = max(1, (width - name_cells - 1) // cells)
     first_affected = next(
         (index for index, batch in enumerate(debrief.batches) if batch.state == BatchState.IMPACTED), 0
@@ -59,7 +60,7 @@ def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
     heading = "batch" if len(shown) == len(debrief.batches) else f"batch ({len(shown)} of {len(debrief.batches)})"
     lines = {
         (heading, "axis"): [(str(batch.number), "axis") for batch in shown],
-        ("violations", "text"): list(map(batch_status, shown)),
+        (debrief.impact_unit, "text"): list(map(batch_status, shown)),
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
         ("your actions", "accent"): [(batch.action_letters, "accent") for batch in shown],
     }
