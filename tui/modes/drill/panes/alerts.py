@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from itertools import chain
 
-from scenarios.drill.impact_units import format_duration
 from scenarios.drill.observations import AlertState
 from tui.modes.drill.panes.rendering import format_minutes, scrolled
 from tui.modes.drill.view import DrillView, Hint
@@ -52,7 +51,7 @@ def _page_row(view: DrillView) -> Row:
     paged = (f"   first page at {format_minutes(first.at_s)} in batch {first.batch}", "dim")
     if view.acknowledged_s is None:
         return paged, ("   press a to ack", "key")
-    return paged, (f"   acked after {format_duration(view.acknowledged_s - first.at_s)}", "good")
+    return paged, (f"   acked after {view.acknowledged_s - first.at_s:.0f} s", "good")
 
 
 def _hint(entry: Hint, width: int) -> list[Row]:
