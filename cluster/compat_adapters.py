@@ -72,7 +72,7 @@ def targets_of(command: BaseCommand, roster: Roster) -> tuple[NodeId, ...]:
 
 def pairs_of(command: BaseCommand, roster: Roster) -> tuple[Pair, ...]:
     """Return the directed links that a resolved command affects."""
-    return command.links_touched(roster)
+    return command.affected_links(roster)
 
 
 def raft_against(self: Raft, change: ChangeMembership) -> str:

@@ -26,7 +26,7 @@ from cluster.causes.trace import RunTrace
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
 from cluster.telemetry.turns import START, SentMessage, Turn
 from cluster.text.escaping import escape_controls
 
@@ -204,12 +204,12 @@ def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event
     ends = {record.event.id: record.event.at_us for record in trace.events if isinstance(record.event, FaultEnded)}
     free_from: list[Micros] = []  # for each track, the time at which it becomes free
     for record in trace.events:
-        if isinstance(record.event, LightChanged) and begin_us <= record.event.at_us <= end_us:
+        if isinstance(record.event, CheckStatusChanged) and begin_us <= record.event.at_us <= end_us:
             marker = {
                 "ph": "i",
                 "s": "t",
                 "cat": "law",
-                "name": f"'{display_check(record.event.light)}' violated",
+                "name": f"'{display_check(record.event.check_name)}' violated",
                 "args": {"told": record.event.evidence},
             }
             yield {**marker, "ts": float(record.event.at_us), "pid": _PID, "tid": _FAULT_TRACK}

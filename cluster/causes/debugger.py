@@ -36,7 +36,7 @@ from cluster.causes.violations import CitedObservation, explain_violation, list_
 from cluster.causes.why import message_outcome, why_message, why_step
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.turns import DISK, ORDER, REQUEST, TIMER
 
 FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
@@ -285,7 +285,7 @@ class ReadOnlyDebugger(Generic[R]):
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
         if violations := list_violations(self.run.trace):
             step, violation = next((entry for entry in violations if entry[0] > self.step), violations[-1])
-            return self._go_to_step(step, violation_text(violation.light, violation.evidence))
+            return self._go_to_step(step, violation_text(violation.check_name, violation.evidence))
         return self._go_to_step(
             self.run.violation_step, violation_text(self.run.violation.check_name, self.run.violation.evidence)
         )
@@ -376,7 +376,7 @@ class ReadOnlyDebugger(Generic[R]):
         violation = dict(list_violations(trace)).get(self.step)
         witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in first.observations]
         witnesses = witnesses or [Witnessed(self.step, "", line) for line in first.witness]
-        violation = violation or LightChanged(
+        violation = violation or CheckStatusChanged(
             self.run.at_us(self.step), first.check_name, "violated", first.evidence, 1
         )
         return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes, witnesses)

@@ -23,7 +23,7 @@ import msgspec
 from cluster.causes.explainer import ProtocolSet
 from cluster.causes.trace import RunTrace
 from cluster.core.types import MS, Micros, NodeId
-from cluster.telemetry.events import LightChanged, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
 from cluster.telemetry.observed import Delivered
 from cluster.telemetry.turns import (
     RECORD,
@@ -205,7 +205,7 @@ class Diagram:
         self._turns += len(turns)
         self._losses += len(losses)
         records: list[tuple[int, int, Turn | LostMessage | ExternalEvent]] = [
-            (item.step, 3 * isinstance(item.event, LightChanged), item) for item in events
+            (item.step, 3 * isinstance(item.event, CheckStatusChanged), item) for item in events
         ]
         records += [(item.step, 1, item) for item in turns]
         records += [(item.step, 2, item) for item in losses]
@@ -334,7 +334,7 @@ def is_first_start(external_event: ExternalEvent) -> bool:
 
 def is_violation_row(row: DiagramRow) -> bool:
     """Check whether a row shows an invariant violation."""
-    return any(isinstance(record.event, LightChanged) for record in row.events)
+    return any(isinstance(record.event, CheckStatusChanged) for record in row.events)
 
 
 def _has_visible_effect(protocols: ProtocolSet, turn: Turn) -> bool:

@@ -96,9 +96,9 @@ def _in_order(trace: RunTrace, first: int, last: int) -> list[tuple[int, Turn | 
 def _event_key(record: ExternalEvent) -> tuple[int, str]:
     """Return a grouping key that is equal for processes with the same state change in the same step."""
     event = record.event
-    return record.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else describe_external_event(
-        record
-    )
+    return record.step, f"{event.state}: {event.reason}" if isinstance(
+        event, ProcessChanged
+    ) else describe_external_event(record)
 
 
 def _describe_events(group: list[ExternalEvent]) -> str:

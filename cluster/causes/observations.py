@@ -25,7 +25,7 @@ from cluster.causes.trace import Gap, RunTrace
 from cluster.core.effects import FromClients, FromGossip, FromPeer, Met, Order, Retune
 from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.types import NodeId
-from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded
 from cluster.telemetry.observed import Delivered
 from cluster.telemetry.turns import DISK, RECORD, START, ExternalEvent, LostMessage, SentMessage, Turn
 
@@ -150,10 +150,10 @@ def claim_of_external_event(external_event: ExternalEvent) -> Claim:
     if isinstance(event, FaultBegan):
         return claims.FaultStarted(external_event.step, event.id, event.text, None)
     if isinstance(event, FaultEnded):
-        return claims.FaultStopped(external_event.step, event.id, event.why)
-    if isinstance(event, LightChanged):
-        return claims.InvariantViolated(external_event.step, event.light, event.evidence)
-    return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.why)
+        return claims.FaultStopped(external_event.step, event.id, event.reason)
+    if isinstance(event, CheckStatusChanged):
+        return claims.InvariantViolated(external_event.step, event.check_name, event.evidence)
+    return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.reason)
 
 
 def node_states(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:

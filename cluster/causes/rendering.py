@@ -209,7 +209,7 @@ def _fault_started(claim: claims.FaultStarted) -> str:
 
 @render.register
 def _bug_injected(claim: claims.BugInjected) -> str:
-    return f"injected bug {claim.name}: {INJECTED_BUGS[claim.name].does}"
+    return f"injected bug {claim.name}: {INJECTED_BUGS[claim.name].description}"
 
 
 @render.register

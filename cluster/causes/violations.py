@@ -14,7 +14,7 @@ from cluster.causes.trace import RunTrace
 from cluster.causes.why import why_step
 from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.violations import ViolationDetail
 
 
@@ -39,29 +39,29 @@ class RecordedViolation(msgspec.Struct, frozen=True):
     observations: tuple[CitedObservation, ...] = ()
 
 
-def list_violations(trace: RunTrace) -> list[tuple[int, LightChanged]]:
+def list_violations(trace: RunTrace) -> list[tuple[int, CheckStatusChanged]]:
     """List the violations, each with the step at which a checker reported it."""
-    return [(record.step, record.event) for record in trace.events if isinstance(record.event, LightChanged)]
+    return [(record.step, record.event) for record in trace.events if isinstance(record.event, CheckStatusChanged)]
 
 
 def explain_violation(
     trace: RunTrace,
-    violation: LightChanged,
+    violation: CheckStatusChanged,
     step: int,
     nodes: Sequence[NodeId],
     injected_bugs: Sequence[str],
     witnesses: Sequence[claims.Witnessed] = (),
 ) -> list[Claim]:
     """Explain a violation: the checker's evidence, the records that it cites, and the causes that a protocol finds."""
-    explainer = trace.protocols.explainer_of_invariant(violation.light)
+    explainer = trace.protocols.explainer_of_invariant(violation.check_name)
     cited_nodes = [node for node in nodes if any(witness.node == node for witness in witnesses)]
     subject = ViolationSubject(
-        step, violation.light, violation.detail or ViolationDetail(), tuple(cited_nodes) if witnesses else None
+        step, violation.check_name, violation.detail or ViolationDetail(), tuple(cited_nodes) if witnesses else None
     )
     causes = explainer.explain_violation(trace, subject, nodes)
     bugs = [claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS]
     return [
-        claims.InvariantViolated(step, violation.light, violation.evidence),
+        claims.InvariantViolated(step, violation.check_name, violation.evidence),
         *witnesses,
         *(why_step(trace, step) if causes is None else causes),
         *(() if witnesses else bugs),

@@ -39,7 +39,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
         return ()
 
     @property
-    def drawn(self) -> bool:
+    def has_random_target(self) -> bool:
         """Whether a target is `any`, which picks a random node when the command runs."""
         return any("any" in targets for targets in self.expressions())
 
@@ -51,7 +51,7 @@ class BaseCommand(msgspec.Struct, frozen=True):
         """Return the affected nodes. Fault lists show them, and `heal n1` ends the faults that affect n1."""
         return ()
 
-    def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
+    def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
         """Return the affected directed links, without duplicates."""
         return ()
 

@@ -23,7 +23,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
     if isinstance(command, model.Every):
         command.resolved(roster)
         return consequence(command.command, roster)
-    if not command.drawn:
+    if not command.has_random_target:
         return _consequence_for_one_choice(command, roster)
     if isinstance(command, model.Wipe):
         return "Erases the disk of a randomly chosen node. This cannot be undone."
@@ -52,7 +52,7 @@ def _consequence_for_one_choice(command: BaseCommand, roster: Roster) -> str | N
             return None
         case model.Remove(targets=targets):
             return _consequence_of_remove(targets, roster)
-    severed = (*roster.severed, *(resolved.links_touched(roster) if resolved.blocks_links else ()))
+    severed = (*roster.severed, *(resolved.affected_links(roster) if resolved.blocks_links else ()))
     after = replace(
         roster,
         paused=(*roster.paused, *resolved.stopped_nodes()),

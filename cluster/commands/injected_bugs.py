@@ -14,13 +14,13 @@ class InjectedBug(msgspec.Struct, frozen=True):
     """An injectable bug.
 
     Attributes:
-        does: What the bug makes a node or client do.
+        description: What the bug makes a node or client do.
         trigger_commands: Commands that make a checker fail in a live lab. Empty if only the simulator finds the bug
             quickly.
         required_settings: Other settings, with their values, without which the bug has no effect.
     """
 
-    does: str
+    description: str
     trigger_commands: tuple[str, ...] = ()
     required_settings: tuple[tuple[str, str], ...] = ()
 

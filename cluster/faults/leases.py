@@ -239,7 +239,7 @@ def describe_ended(leases: tuple[Lease, ...]) -> str:
 def _plan_of(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:
     """Build the link and node faults of a single resolved command."""
     nodes = tuple(_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command))
-    links = tuple(_link_fault(command, source, target, fault_id) for source, target in command.links_touched(roster))
+    links = tuple(_link_fault(command, source, target, fault_id) for source, target in command.affected_links(roster))
     return FaultPlan(links=links, nodes=nodes)
 
 

@@ -17,7 +17,7 @@ from cluster.core.types import SECOND, Micros, NodeId, Role
 from cluster.maelstrom.control import Severity
 from cluster.maelstrom.message import Message
 from cluster.maelstrom.outbox import Clock, Outbox
-from cluster.telemetry.events import RoleTaken
+from cluster.telemetry.events import RoleReported
 
 # A claim ends after this long without a message. It is several times the slowest usual heartbeat interval.
 SILENCE_US: Final[Micros] = 3 * SECOND
@@ -46,7 +46,7 @@ class _Claim:
 
 
 class LeaderTracker:
-    """Emits `RoleTaken` when the leader changes. Call `observe` for messages between nodes of one of the `types`."""
+    """Emits `RoleReported` when the leader changes. Call `observe` for messages between nodes of one of the `types`."""
 
     def __init__(self, nodes: int, kind: str, term_field: str, clock: Clock, outbox: Outbox) -> None:
         self.types = frozenset((kind,)) if kind else _DEFAULT_TYPES
@@ -98,7 +98,7 @@ class LeaderTracker:
             self._outbox.report_problem(node, "two-leaders", text, Severity.TWO_LEADERS)
         self.leader = self._leader_of_term = node
         self._term = term
-        self._outbox.emit(RoleTaken(node, self._clock.machine_us, Role.LEADER.value, term, node, why))
+        self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, why))
 
     def forget(self, node: NodeId) -> None:
         """End the claim of a node whose process has exited."""
@@ -114,7 +114,7 @@ class LeaderTracker:
                 if claim.is_established:
                     why = f"sent no leader message for {SILENCE_US // SECOND} s"
                     self._outbox.emit(
-                        RoleTaken(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, why)
+                        RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, why)
                     )
         if self.leader is None and not self._term and (remaining := self.stale_leaders):
             self._establish(next(iter(remaining)), 0, "still sends leader messages")

@@ -52,7 +52,7 @@ from cluster.node.round_trips import RttEstimator
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
 from cluster.node.warning_log import WarningLog
-from cluster.telemetry.events import AppliedMark, ClockGap, FaultHeard, LeaderCommit, NodeState, RoleTaken
+from cluster.telemetry.events import ClockGap, DigestReported, FaultPlanApplied, LeaderCommit, NodeState, RoleReported
 from cluster.telemetry.node_state import ProcessMetrics, build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 from cluster.telemetry.turns import RECORD
@@ -148,7 +148,7 @@ class Driver:
             own = self._shim.node_fault
             self._clock.set_fault(own.skew_us, own.drift, now_us)
             self._storage.set_fault(own.disk, own.disk_delay_us)
-        self._control.queue_event(FaultHeard(self._replica.node, at_us, self._shim.version))
+        self._control.queue_event(FaultPlanApplied(self._replica.node, at_us, self._shim.version))
         self.wake()
 
     def set_policy(self, policy: RaftPolicy) -> None:
@@ -341,7 +341,7 @@ class Driver:
             self._control.queue_evidence(telemetry_event)  # type: ignore[arg-type]
         elif telemetry_event is not None:
             self._control.queue_event(telemetry_event)
-            self._was_just_elected |= isinstance(telemetry_event, RoleTaken) and telemetry_event.role == Role.LEADER
+            self._was_just_elected |= isinstance(telemetry_event, RoleReported) and telemetry_event.role == Role.LEADER
 
     # ---- the timer
 
@@ -390,7 +390,7 @@ class Driver:
         )
 
 
-_EVIDENCE = frozenset({AppliedMark, LeaderCommit})
+_EVIDENCE = frozenset({DigestReported, LeaderCommit})
 _PERFORM: dict[type, Callable[[Driver, Any, Micros], None]] = {
     SendPeer: Driver._send_peer,
     Persist: Driver._persist,

@@ -48,7 +48,7 @@ from cluster.telemetry.control import (
     SetTracing,
     SetTuning,
 )
-from cluster.telemetry.events import NodeComplaint, NodeReady
+from cluster.telemetry.events import NodeReady, NodeWarning
 from cluster.telemetry.exits import EXIT_DEFECT as EXIT_DEFECT
 from cluster.telemetry.turns import START
 
@@ -268,7 +268,7 @@ class Node:
 
     def _report_line(self, text: str) -> None:
         """Send a line to the supervisor, then to stderr, whose file may be on the disk that is full."""
-        self._control.queue_event(NodeComplaint(self.spec.node, true_us(), text))
+        self._control.queue_event(NodeWarning(self.spec.node, true_us(), text))
         self._control.flush()
         sys.stderr.write(f"{self.spec.node}: {text}\n")
         sys.stderr.flush()

@@ -25,7 +25,7 @@ from cluster.net import wire
 from cluster.node.transport import Transport
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import GossipTracer
-from cluster.telemetry.turn_reports import SENT, LossReport, Note, encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import SENT, LossReport, RawTurn, capture_turn, encode_turn_reports
 from cluster.telemetry.turns import START, TraceReport, Turn, input_kind
 
 ReportSink = Callable[[bytes], None]
@@ -46,13 +46,13 @@ class StepRecorder:
         self.transport = transport
         self._send_reports = sink
         self._loop = asyncio.get_running_loop()
-        self._pending_reports: list[Note | LossReport] = []
+        self._pending_reports: list[RawTurn | LossReport] = []
         self._fields = read_fields(replica)
         self._field_tracker = FieldTracker()
         self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
         self._gossip_tracer = GossipTracer(replica, is_new_process=first_step_kind == START)
         reports = self._gossip_tracer.reports(Tick(), (), now)
-        self._add(turn_note(true_us(), now, first_step_kind, self._fields, reports=reports))
+        self._add(capture_turn(true_us(), now, first_step_kind, self._fields, reports=reports))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
@@ -77,7 +77,7 @@ class StepRecorder:
             effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)
         ]
         events += self._gossip_tracer.reports(input, effects, now)
-        self._add(turn_note(at_us, now, input, fields, sent, writes, events))
+        self._add(capture_turn(at_us, now, input, fields, sent, writes, events))
         if self.recent_steps is not None:
             self.recent_steps.append(self._build_step(input, tuple(events)))
         return effects
@@ -108,7 +108,7 @@ class StepRecorder:
                 sent.append(copy)
                 return
 
-    def _add(self, report: Note | LossReport) -> None:
+    def _add(self, report: RawTurn | LossReport) -> None:
         if not self._pending_reports:
             self._loop.call_soon(self.flush)
         self._pending_reports.append(report)

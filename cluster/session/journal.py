@@ -96,10 +96,10 @@ class Journal:
         self._bytes += len(frame)
         return True
 
-    def _stop(self, why: str) -> None:
+    def _stop(self, reason: str) -> None:
         _close(self._file)
         self._file = None
-        self._warn(why)
+        self._warn(reason)
 
     def close(self) -> None:
         """Flush the buffered data and close the file. An error from the close itself is ignored."""
@@ -127,22 +127,22 @@ class HistoryFile:
             if self._bytes_left >= 0:
                 self._file.write(text)
                 return
-            why = "size limit reached"
+            reason = "size limit reached"
         except OSError as error:
-            why = str(error.strerror)
-        self._stop(why)
+            reason = str(error.strerror)
+        self._stop(reason)
 
-    def _stop(self, why: str) -> None:
+    def _stop(self, reason: str) -> None:
         _close(self._file)
         self._file = None
-        self._warn(f"history {self._path} stopped: {why}")
+        self._warn(f"history {self._path} stopped: {reason}")
 
     def close(self) -> None:
         """Close the file, and warn if the last buffered lines could not be written."""
-        why = _close(self._file)
+        reason = _close(self._file)
         self._file = None
-        if why:
-            self._warn(f"history {self._path} stopped: {why}")
+        if reason:
+            self._warn(f"history {self._path} stopped: {reason}")
 
 
 def _close(file: BinaryIO | None) -> str:
@@ -185,14 +185,14 @@ def _lock_empty_file(descriptor: int, path: str, lock: int) -> None:
     """Lock a regular file, then check that it is empty. In this order, one of two concurrent writers is rejected."""
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return
-    why = ""
+    reason = ""
     try:
         fcntl.flock(descriptor, lock | fcntl.LOCK_NB)
     except BlockingIOError:
-        why = "is in use by a running lab: wait for it to exit"
+        reason = "is in use by a running lab: wait for it to exit"
     except OSError:
         pass  # the file system has no locks, so rely on the size check
-    if not why and os.fstat(descriptor).st_size:
-        why = "already exists: remove it"
-    if why:
-        raise UsageError(f"{path} {why}, or record under another name")
+    if not reason and os.fstat(descriptor).st_size:
+        reason = "already exists: remove it"
+    if reason:
+        raise UsageError(f"{path} {reason}, or record under another name")

@@ -212,7 +212,7 @@ class LiveSession:
             raise LostSupervisor("disconnected by the supervisor: this client fell too far behind in reading events")
         reason = f"the supervisor terminated{await asyncio.to_thread(self._supervisor_exit_text)}"
         _remove_stale_run_dirs(self.run_dir)
-        yield (LabClosed(now_us(), clean=False, why=reason),)
+        yield (LabClosed(now_us(), clean=False, reason=reason),)
         raise LostSupervisor(f"{reason}: the lab's processes were stopped and its run directory was removed")
 
     async def close(self, *, end: bool = False) -> None:
@@ -356,8 +356,8 @@ def _decode_startup_response(body: bytes) -> Opened:
     match STARTUP_RESPONSE.decode_body(body):
         case Opened() as opened:
             return opened
-        case NotOpened(why=why, usage=usage):
-            raise UsageError(why) if usage else EnvironmentFailed(why)
+        case NotOpened(reason=reason, usage=usage):
+            raise UsageError(reason) if usage else EnvironmentFailed(reason)
 
 
 def _is_supervisor_alive_after(run_dir: Path, within_s: float) -> bool:

@@ -117,10 +117,10 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
                 (self._stopped.add if state == "paused" else self._stopped.discard)(node)
             case FreezeChanged():
                 self._freeze_changes += 1
-            case CommandDone(seat=self._session.name, request=request):
+            case CommandDone(client_name=self._session.name, request=request):
                 self._results[request] = event
-            case LabClosed(why=why):
-                self.lost = self.lost or f"the lab stopped: {why}"
+            case LabClosed(reason=reason):
+                self.lost = self.lost or f"the lab stopped: {reason}"
 
     def _on_trace_report(self, report: TraceBatch | BreakpointReached) -> None:
         if isinstance(report, TraceBatch):
@@ -255,12 +255,14 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         stopped = await self._run(request.for_us or self._for_us)
         if stopped:
             return self._describe_stop(start_step, self._breakpoints)
-        why = (
+        reason = (
             "on request"
             if self._is_halt_requested
             else f"after {format_seconds(request.for_us or self._for_us)}; no breakpoint was hit"
         )
-        return self._answer_with(f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {why}")
+        return self._answer_with(
+            f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {reason}"
+        )
 
     def _describe_stop(self, start_step: int, patterns: tuple[Pattern, ...]) -> Answer:
         """Describe where the cluster stopped after it resumed from step `start_step`."""

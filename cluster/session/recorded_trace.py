@@ -29,7 +29,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
         raise UsageError(
             f"{name} is a run of your own nodes; to view its messages: faultline replay {quote_path(name)}"
         )
-    if not recording.has_turns:
+    if not recording.has_trace:
         raise UsageError(
             f'{name} contains no messages (record them with ":messages on"); '
             f"to view its events: faultline replay {quote_path(name)}"

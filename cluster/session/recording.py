@@ -278,7 +278,7 @@ class Recording:
             yield from content.lines if content is not None else ()
 
     @property
-    def has_turns(self) -> bool:
+    def has_trace(self) -> bool:
         """Whether the recording contains trace reports, which the debugger needs."""
         return bool(self._turns)
 

@@ -24,7 +24,7 @@ from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry import events as e
 from cluster.telemetry.control import HistoryLine, TraceBatch
 from cluster.telemetry.observed import ObservedInput, ObservedMessage
-from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, NEW_NODE, RECORD, START, LostMessage, Record, SentMessage, Turn, Value
 
 ITEMS_MAX: Final = 10_000  # events, node steps and lost messages
@@ -81,7 +81,7 @@ class _FlightRecorder:
     def add_event(self, event: e.Event | HistoryLine) -> None:
         if isinstance(event, HistoryLine):
             return  # client requests are in the turns
-        if isinstance(event, e.LightChanged | e.LabClosed):
+        if isinstance(event, e.CheckStatusChanged | e.LabClosed):
             # A reader orders by time, and these must follow the turn that ends the run.
             event = replace(event, at_us=event.at_us + 1)
         self._append(event)
@@ -120,9 +120,9 @@ class _FlightRecorder:
                 self._earlier_events.pop((e.FaultBegan, fault), None)
             case e.FaultBegan(id=fault) as event:
                 self._keep_event((e.FaultBegan, fault), event)
-            case e.LabOpened() | e.PlanChanged() | e.GroupChanged() as event:
+            case e.LabOpened() | e.PlanChanged() | e.MembershipReported() as event:
                 self._keep_event((type(event),), event)
-            case e.ProcessChanged(node=node) | e.RoleTaken(node=node) | e.NodeState(node=node) as event:
+            case e.ProcessChanged(node=node) | e.RoleReported(node=node) | e.NodeState(node=node) as event:
                 self._keep_event((type(event), node), event)
 
     def _keep_event(self, subject: tuple[object, ...], event: e.Event) -> None:
@@ -153,21 +153,21 @@ class _FlightRecorder:
             for start in range(0, len(notes), _ITEMS_PER_FRAME):
                 yield CONTROL.encode(TraceBatch(node, encode_turn_reports(notes[start : start + _ITEMS_PER_FRAME])))
 
-    def _turn_reports(self) -> Iterator[tuple[NodeId, Note | LossReport]]:
+    def _turn_reports(self) -> Iterator[tuple[NodeId, RawTurn | LossReport]]:
         for node, fields in self._earlier_fields.items():
-            yield node, turn_note(self._window_start_us, self._window_start_us, RECORD, fields)
+            yield node, capture_turn(self._window_start_us, self._window_start_us, RECORD, fields)
         for item in self._window:
             if isinstance(item, LossReport):
                 yield item.sender, item
             elif isinstance(item, _NodeStep):
-                yield item.turn.node, _note_of(item)
+                yield item.turn.node, _raw_turn_of(item)
 
 
-def _note_of(step: _NodeStep) -> Note:
+def _raw_turn_of(step: _NodeStep) -> RawTurn:
     turn = step.turn
     assert not isinstance(turn.input, ObservedInput), "the simulator runs only built-in nodes"
     sent = [(each.receiver, each.message) for each in turn.sent if not isinstance(each.message, ObservedMessage)]
     handled_input = START if turn.input_kind == START else turn.input
-    return turn_note(
+    return capture_turn(
         turn.at_us, turn.at_us, handled_input, step.fields if turn.changed else (), sent, turn.writes, turn.reports
     )

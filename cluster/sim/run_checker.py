@@ -33,7 +33,16 @@ from cluster.core.types import Role
 from cluster.sim.counters import RunCounters
 from cluster.sim.hot_keys import generation_of_key
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
-from cluster.telemetry.events import ClockGap, Event, FaultBegan, NodeReady, NodeState, TermRun, TuningChanged, Verdict
+from cluster.telemetry.events import (
+    ClockGap,
+    Event,
+    FaultBegan,
+    NodeReady,
+    NodeState,
+    SuspicionChanged,
+    TermRun,
+    TuningChanged,
+)
 from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 
@@ -55,7 +64,7 @@ _MONITORED_REPORTS = frozenset(
     }
 )
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
-_GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, Verdict, TuningChanged})
+_GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 _TERM_RUNS_MAX = 12
 # Several generations of keys, so that even the slowest operation has finished when its key is dropped.

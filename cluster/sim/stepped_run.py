@@ -23,7 +23,7 @@ from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.setup import STEPS_MAX, Setup, runs_gossip_checks, uses_live_gossip_rate
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
-from cluster.telemetry.events import LabClosed, LightChanged
+from cluster.telemetry.events import CheckStatusChanged, LabClosed
 
 # The limit for a healed cluster to serve again: about half a minute, while an election takes a few hundred ms.
 RECOVERY_STEPS_MAX = 200_000
@@ -82,7 +82,7 @@ class SteppedRun:
                 steps -= chunk
         except ViolationFound as found:
             self.violation = found.violation
-            violation_event = LightChanged(
+            violation_event = CheckStatusChanged(
                 world.now, found.violation.check_name, "violated", found.violation.evidence, 1, found.violation.detail
             )
             world.checker.emit(violation_event)

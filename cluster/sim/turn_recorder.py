@@ -21,7 +21,7 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.gossip_trace import GossipTracer, GossipTraceReport
 from cluster.telemetry.turns import (
@@ -176,7 +176,7 @@ class TurnRecorder:
                 self.message_lost(number, "receiver", "down", 0)
         queued.clear()
 
-    def add_event(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged) -> None:
+    def add_event(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> None:
         """Record an event outside the nodes: a fault, a change of check status or a change of process state."""
         previous_state = ""
         if isinstance(event, ProcessChanged):

@@ -40,17 +40,17 @@ from cluster.telemetry.control import (
     Welcome,
 )
 from cluster.telemetry.events import (
-    AppliedMark,
+    AttachmentChanged,
+    DigestReported,
     Event,
-    FaultHeard,
+    FaultPlanApplied,
     Heartbeat,
     LabClosed,
     LeaderCommit,
     NodeState,
     OpsCounted,
     PlanChanged,
-    SeatChanged,
-    Shadow,
+    ShadowSuspicion,
 )
 from cluster.telemetry.traffic import MessagesLogged, StderrLogged, TrafficCounted, without_backlog
 from cluster.telemetry.view import ClusterView
@@ -68,7 +68,7 @@ _BATCH_MAX = 500
 # for half a dashboard frame: 50 nodes send 200 states per second, and waking the UI process costs more than a state.
 _BATCH_DELAY_S = 0.005
 _SLOW_BATCH_DELAY_S = 0.04
-_DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, AppliedMark, LeaderCommit, FaultHeard, Shadow)
+_DELAYABLE_EVENTS = (NodeState, OpsCounted, Heartbeat, DigestReported, LeaderCommit, FaultPlanApplied, ShadowSuspicion)
 
 # (client name, request number, command line, whether the client is an observer)
 CommandHandler = Callable[[str, int, str, bool], None]
@@ -334,7 +334,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         # Send the view first and attach before the next event, so that no event falls between the two.
         connection.write(_encode_welcome(name, self.view))
         self.attach(client)
-        self._event_hub.emit(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
+        self._event_hub.emit(AttachmentChanged(now_us(), name, joined=True, observer=hello.observer))
         return client
 
     def _unique_name(self, requested: str) -> str:
@@ -358,7 +358,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         if client.has_left or client not in self.clients:
             return False
         client.has_left = True
-        self._event_hub.emit(SeatChanged(now_us(), client.name, joined=False, observer=client.observer))
+        self._event_hub.emit(AttachmentChanged(now_us(), client.name, joined=False, observer=client.observer))
         if client.observer:
             return False
         if end or all(other.observer or other.has_left for other in self.clients):

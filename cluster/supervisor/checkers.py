@@ -32,7 +32,7 @@ from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.control import NOT_SWAPPED, RESET, SLOT_PREFIX, AckedCountResult, History, HistoryLine
-from cluster.telemetry.events import AckedCounted, Event, LightChanged, OpsCounted
+from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, OpsCounted
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
 
@@ -222,12 +222,12 @@ class LiveCheckers:
     def _set_status(
         self, check: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
     ) -> None:
-        """Emit the check's status, as a `LightChanged` event, if it differs from the last one emitted."""
+        """Emit the check's status, as a `CheckStatusChanged` event, if it differs from the last one emitted."""
         before = self._statuses.get(check)
         if before is not None and before[:2] == (state, evidence) and before[2] == checked:
             return
         self._statuses[check] = (state, evidence, checked)
-        self._publish(LightChanged(now, check, state, evidence, checked, detail))
+        self._publish(CheckStatusChanged(now, check, state, evidence, checked, detail))
 
     def take_op_counts(self, now: Micros) -> OpsCounted:
         """Return the operation totals, and the latency percentiles since the previous call."""

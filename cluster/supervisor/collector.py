@@ -21,7 +21,7 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes, NodeConnection
 from cluster.telemetry.control import Batch, BreakpointReached, Hello, TraceBatch
 from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, nodes_if_plausible
-from cluster.telemetry.events import NodeComplaint, NodeReady
+from cluster.telemetry.events import NodeReady, NodeWarning
 
 _WARN_EVERY_US: Micros = 1_000_000
 
@@ -120,7 +120,7 @@ class Collector:
         if now_us() - self._warned_us >= _WARN_EVERY_US:
             self._warned_us = now_us()
             self._event_hub.emit(
-                NodeComplaint("", now_us(), f"control socket: {reason} (total rejections: {self.rejections})")
+                NodeWarning("", now_us(), f"control socket: {reason} (total rejections: {self.rejections})")
             )
 
     # ---- NodeListener -------------------------------------------------------------------------------------------

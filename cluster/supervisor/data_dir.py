@@ -71,7 +71,7 @@ def apply_stored_membership(spec: LabSpec) -> LabSpec:
         nodes=count,
         voters=initial_voters or spec.voters,
         members=membership.nodes,
-        founders=membership.initial_voters,
+        initial_voters=membership.initial_voters,
     )
 
 

@@ -59,7 +59,7 @@ class FaultInjector:
                 id=lease.id,
                 kind=lease.kind,
                 text=lease.text,
-                asked=lease.requested_text,
+                requested_text=lease.requested_text,
                 targets=lease.targets,
                 until_us=lease.until_us,
                 by=lease.by,

@@ -22,7 +22,7 @@ from cluster.processes.exits import FROM_OUTSIDE, Exit
 from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.supervisor.event_hub import EventHub
-from cluster.telemetry.events import NodeComplaint, NodeReady, ProcessChanged, UnexpectedExit
+from cluster.telemetry.events import NodeReady, NodeWarning, ProcessChanged, UnexpectedExit
 
 # Builds the launch parameters for a process's next start: epoch (start number) -> (entry point, payload, log file).
 LaunchBuilder = Callable[[int], tuple[str, bytes, Path]]
@@ -253,7 +253,7 @@ class Fleet:
         member.should_run = False  # no automatic restart
         if not member.is_node and member.can_pause:
             self._event_hub.emit(
-                NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.description}")
+                NodeWarning("", now_us(), f"workload client {member.name} terminated: {exit.description}")
             )
         event = UnexpectedExit(
             now_us(), member.name, pid, exit.description, exit.signal, exit.code, exit.log_tail, exit.crashed

@@ -30,7 +30,7 @@ from cluster.supervisor.time_control import TimeControl
 from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
 from cluster.telemetry.control import HistoryLine, LabSpec
-from cluster.telemetry.events import Event, GroupChanged, LabKept, LabOpened
+from cluster.telemetry.events import Event, LabKept, LabOpened, MembershipReported
 from cluster.telemetry.roster import leader_of
 
 
@@ -110,7 +110,7 @@ class Lab:
     def handle_event(self, event: Event) -> None:
         """Pass an event from the hub to the parts that react to events."""
         self._committed.handle_event(event)
-        if isinstance(event, GroupChanged):
+        if isinstance(event, MembershipReported):
             self.members.announce()  # workload clients follow the current voters
         self.time.handle_event(event)
 

@@ -24,7 +24,7 @@ from cluster.supervisor.fleet import Fleet
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.profiles import nodes_of, policy_of, state_interval_us, voters_of, with_quick_first_election
 from cluster.telemetry.control import LabSpec, MembersChanged, NodeSpec, WorkloadSpec
-from cluster.telemetry.events import NodeEnlisted
+from cluster.telemetry.events import NodeAdded
 
 
 class LabLocation(msgspec.Struct, frozen=True):
@@ -108,7 +108,7 @@ class Members:
             data_dir.write_membership(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
         self.ports[node] = port
         self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
-        self._event_hub.emit(NodeEnlisted(now_us(), node))
+        self._event_hub.emit(NodeAdded(now_us(), node))
         self.announce()
         self.start_node(node, "added to the lab")
 

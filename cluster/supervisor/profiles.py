@@ -76,7 +76,7 @@ def check_spec(spec: LabSpec) -> None:
     clients_max = 32 if spec.own is None else OWN_CLIENTS_MAX
     if not 1 <= spec.clients <= clients_max:
         raise UsageError(f"the workload must have 1 to {clients_max} clients, not {spec.clients}")
-    check_bug_names(spec.mistakes)
+    check_bug_names(spec.injected_bugs)
     untuned = policy_of(msgspec.structs.replace(spec, tuning=()))
     check_interval_fits_timeout(Tuning.from_policy(untuned), Tuning.from_policy(policy_of(spec)))
 
@@ -87,13 +87,13 @@ def nodes_of(spec: LabSpec) -> tuple[NodeId, ...]:
 
 def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
     """Return the initial voters. By default these are the first five nodes."""
-    return spec.founders or nodes_of(spec)[: spec.voters or min(spec.nodes, 5)]
+    return spec.initial_voters or nodes_of(spec)[: spec.voters or min(spec.nodes, 5)]
 
 
 def policy_of(spec: LabSpec) -> Policy:
     """Return the lab's protocol settings: the profile adjusted for cluster size, plus `--set` and injected bugs."""
     policy = spec.policy or _slowed_for_many_nodes(PROFILES[spec.profile], spec.nodes)
-    return with_bugs(with_tuning(policy, spec.tuning), spec.mistakes)
+    return with_bugs(with_tuning(policy, spec.tuning), spec.injected_bugs)
 
 
 def with_quick_first_election(policy: Policy, position: int) -> Policy:
@@ -160,7 +160,7 @@ def build_lab_opened(
         fanout=policy.gossip.fanout,
         started_wall_s=time.time(),
         version=__version__,
-        mistakes=bugs_in(policy),
+        injected_bugs=bugs_in(policy),
         committed=committed,
         committed_term=committed_term,
         tuning=Tuning.from_policy(policy),

@@ -22,7 +22,7 @@ from cluster.faults.leases import Lease, LeaseTable
 from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
 from cluster.telemetry.script.results import repetition_client_name
 from cluster.telemetry.view import ClusterView
@@ -93,7 +93,7 @@ class Expectations:
             self._missed += 1
             evidence = f"{check.expect.canonical()}: {result.detail}"
             self._event_hub.emit(
-                LightChanged(now_us(), CHECK_NAME, "violated", evidence, self._missed, check.violation_detail)
+                CheckStatusChanged(now_us(), CHECK_NAME, "violated", evidence, self._missed, check.violation_detail)
             )
         return result
 

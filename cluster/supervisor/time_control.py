@@ -10,7 +10,7 @@ from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.telemetry.events import Event, FreezeChanged, RoleTaken
+from cluster.telemetry.events import Event, FreezeChanged, RoleReported
 
 
 class TimeControl:
@@ -53,7 +53,7 @@ class TimeControl:
 
     def handle_event(self, event: Event) -> None:
         """Freeze the lab if `freeze_at` is set and the event reports a new leader."""
-        if self.freeze_at and isinstance(event, RoleTaken) and event.role == Role.LEADER:
+        if self.freeze_at and isinstance(event, RoleReported) and event.role == Role.LEADER:
             self.freeze()
 
     def resume(self, freeze_at: str = "") -> None:

@@ -32,10 +32,10 @@ from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
 _CHAPTER_EVENTS: Final = frozenset(
     {
         e.LabOpened,
-        e.NodeEnlisted,
+        e.NodeAdded,
         e.ProcessChanged,
         e.UnexpectedExit,
-        e.RoleTaken,
+        e.RoleReported,
         e.FaultBegan,
         e.FaultEnded,
         e.PlanChanged,
@@ -133,10 +133,10 @@ class ChapterEventFilter:
         self._check_states: dict[str, str] = {}
 
     def __call__(self, event: e.Event) -> bool:
-        if not isinstance(event, e.LightChanged):
+        if not isinstance(event, e.CheckStatusChanged):
             return type(event) in _CHAPTER_EVENTS
-        before = self._check_states.get(event.light, "ok")
-        self._check_states[event.light] = event.state
+        before = self._check_states.get(event.check_name, "ok")
+        self._check_states[event.check_name] = event.state
         return event.state != before
 
 
@@ -185,13 +185,13 @@ class _OutlineBuilder:
             if isinstance(event, e.FaultBegan)
             else self._view.latest_event_us
         )
-        has_successor = isinstance(event, e.RoleTaken) and event.role == "leader"
+        has_successor = isinstance(event, e.RoleReported) and event.role == "leader"
         self._note_lost_leader(
             at_us,
             has_successor=has_successor and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US,
         )
         description = _EVENT_TEXTS[type(event)](before, self._view, event) if type(event) in _EVENT_TEXTS else ""
-        if isinstance(event, e.RoleTaken):
+        if isinstance(event, e.RoleReported):
             description = description + self._delay_text(at_us) if description else self._two_leaders_text(before)
         if description:
             self._add(number, at_us, description, event)
@@ -215,9 +215,9 @@ class _OutlineBuilder:
     def _add(self, number: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
         """Add a description to the current chapter, or start a new chapter with it."""
         by_operator = isinstance(event, _OPERATOR_EVENTS)
-        is_violation = isinstance(event, e.LightChanged) and event.state == "violated"
+        is_violation = isinstance(event, e.CheckStatusChanged) and event.state == "violated"
         is_first_election = (
-            isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.leader_terms) == 1
+            isinstance(event, e.RoleReported) and len(self._open_chapters) == len(self._view.leader_terms) == 1
         )
         if not (is_first_election or isinstance(event, e.LabOpened | e.LabClosed)):
             self._is_uneventful = False
@@ -262,10 +262,12 @@ class _OutlineBuilder:
         number, at_us, leader_term = self._lost_leader
         caused = at_us - self._open_chapters[-1].last_us < QUIET_US
         if has_successor and not caused:
-            description = f"{leader_term.node} loses leadership ({leader_term.why})"
+            description = f"{leader_term.node} loses leadership ({leader_term.reason})"
         elif not has_successor and now_us - at_us >= QUIET_US:
             description = (
-                "no leader" if caused else f"{leader_term.node} loses leadership ({leader_term.why}), leaving no leader"
+                "no leader"
+                if caused
+                else f"{leader_term.node} loses leadership ({leader_term.reason}), leaving no leader"
             )
         else:
             return
@@ -300,7 +302,7 @@ class _OutlineBuilder:
 # ---- event descriptions ("" if the event is not noteworthy) ---------------------------------------------------------
 
 
-def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleTaken) -> str:
+def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleReported) -> str:
     return f"{event.node} wins term {event.term}" if event.role == "leader" else ""
 
 
@@ -329,7 +331,7 @@ def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBega
 
 def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
     previous = before.faults.get(event.id)
-    if previous is None or previous.fault.kind == "wipe" or event.why in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
+    if previous is None or previous.fault.kind == "wipe" or event.reason in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
         return ""
     subject, are = _nodes_with_verb(previous.fault.targets, view)
     match previous.fault.kind:
@@ -351,14 +353,14 @@ def _restart_text(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
     return f"{subject} {'restarts' if len(nodes) == 1 else 'restart'}"
 
 
-def _check_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -> str:
-    previous = before.checks.get(event.light)
+def _check_text(before: ClusterView, view: ClusterView, event: e.CheckStatusChanged) -> str:
+    previous = before.checks.get(event.check_name)
     same = previous.state == event.state if previous is not None else event.state == "ok"
     if same:
         return ""
-    if event.state == "violated" and event.light in _VIOLATION_TEXTS:
-        return _VIOLATION_TEXTS[event.light]
-    return f"{display_check(event.light)} {event.state}"
+    if event.state == "violated" and event.check_name in _VIOLATION_TEXTS:
+        return _VIOLATION_TEXTS[event.check_name]
+    return f"{display_check(event.check_name)} {event.state}"
 
 
 def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.CommandDone) -> str:
@@ -381,17 +383,17 @@ def _freeze_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged)
 
 _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.LabOpened: lambda before, view, event: f"{len(event.nodes)} nodes start",
-    e.NodeEnlisted: lambda before, view, event: f"{event.node} joins",
-    e.UnexpectedExit: lambda before, view, event: f"{event.process} terminated: {event.how}",
-    e.RoleTaken: _leader_text,
+    e.NodeAdded: lambda before, view, event: f"{event.node} joins",
+    e.UnexpectedExit: lambda before, view, event: f"{event.process} terminated: {event.description}",
+    e.RoleReported: _leader_text,
     e.FaultBegan: _fault_began_text,
     e.FaultEnded: _fault_ended_text,
     e.TuningChanged: _tuning_text,
     e.FreezeChanged: _freeze_text,
-    e.LightChanged: _check_text,
+    e.CheckStatusChanged: _check_text,
     e.CommandDone: _missed_expectation_text,
     e.TelemetryLost: lambda before, view, event: f"telemetry from {event.node} lost (events: {event.count})",
-    e.LabClosed: lambda before, view, event: f"the lab ends: {event.why}" if event.why else "the lab ends",
+    e.LabClosed: lambda before, view, event: f"the lab ends: {event.reason}" if event.reason else "the lab ends",
 }
 
 

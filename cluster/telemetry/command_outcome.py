@@ -38,7 +38,7 @@ class CommandResult(msgspec.Struct, frozen=True):
     fault: int = 0  # the ID of the fault or `every` that the command started, or 0
 
 
-class Needless(UsageError):
+class AlreadySatisfied(UsageError):
     """The command is unnecessary, because the state that it requests already holds. This counts as success."""
 
 
@@ -48,7 +48,7 @@ class CommandFailed(UsageError):
 
 def classify_error(error: UsageError) -> CommandResult:
     """Return the result of a command that raised `error`."""
-    if isinstance(error, Needless):
+    if isinstance(error, AlreadySatisfied):
         return CommandResult(CommandOutcome.NEEDLESS, str(error))
     if isinstance(error, CommandFailed):
         return CommandResult(CommandOutcome.FAILED, str(error))

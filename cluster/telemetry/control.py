@@ -95,11 +95,13 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     nodes: int = 5  # 0: those of the data directory, or 5
     voters: int = 0  # 0: min(nodes, 5)
     members: tuple[NodeId, ...] = ()  # node names, from an existing data directory
-    founders: tuple[NodeId, ...] = ()  # initial voters, from an existing data directory
+    # From an existing data directory.
+    initial_voters: tuple[NodeId, ...] = msgspec.field(default=(), name="founders")
     seed: int | None = None  # None: random; 0 is a valid seed
     profile: str = "demo"  # "demo" | "lan" | "wan"
     policy: Policy | None = None  # overrides the profile's policy
-    mistakes: tuple[str, ...] = ()  # injected bugs, as names of Raft policy fields
+    # Names of Raft policy fields.
+    injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
     keep: bool = False  # keep running after the last operator detaches
     record: str = ""  # journal file; "": none
     history: str = ""  # JSONL client history file; "": temporary, in the run directory
@@ -126,7 +128,7 @@ class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
 class NotOpened(msgspec.Struct, frozen=True, array_like=True, tag="not-opened"):
     """The supervisor's output on a failed start. `usage` is true for a user error, false for an environment failure."""
 
-    why: str
+    reason: str = msgspec.field(name="why")
     usage: bool
 
 

@@ -17,7 +17,7 @@ from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeI
 from cluster.telemetry import events as e
 from cluster.telemetry import traffic
 from cluster.telemetry.fold import PROCESS_STATES
-from cluster.telemetry.membership_events import GroupChanged
+from cluster.telemetry.membership_events import MembershipReported
 from cluster.telemetry.view import LINE_CHARS_MAX
 
 # Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
@@ -41,7 +41,7 @@ def nodes_if_plausible(
     for event in batch:
         if isinstance(event, e.LabOpened):
             known = frozenset(event.nodes)
-        elif isinstance(event, e.NodeEnlisted):
+        elif isinstance(event, e.NodeAdded):
             known |= {event.node}
         if not _is_within_bounds(event) or not _is_plausible(event, known):
             return None
@@ -97,17 +97,17 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
             return _is_possible_lab(event, known)
         case e.TuningChanged(tuning=tuning, changes=changes):
             return tuning.is_plausible and all(len(field + value) <= LINE_CHARS_MAX for field, value in changes)
-        case e.NodeEnlisted(node=node):
+        case e.NodeAdded(node=node):
             return is_node_id(node) and len(known) <= NODES_MAX
         case e.PlanChanged(plan=plan, sides=sides):
             fits = 0 < plan.pace <= 1 and len(plan.links) <= NODES_MAX**2 and len(plan.nodes) <= NODES_MAX
             return fits and (not (sides and known) or sorted(node for side in sides for node in side) == sorted(known))
-        case GroupChanged(membership=group):
+        case MembershipReported(membership=group):
             fits = all(len(part) <= NODES_MAX for part in (group.voters, group.outgoing, group.learners, group.goal))
             return fits and (
                 not known or known.issuperset((*group.voters, *group.outgoing, *group.learners, *group.goal))
             )
-        case e.NodeState(role=role, leader=leader) | e.RoleTaken(role=role, leader=leader):
+        case e.NodeState(role=role, leader=leader) | e.RoleReported(role=role, leader=leader):
             # The leader may be a former member that is not part of this lab.
             return role in _ROLES and (not leader or leader in known or is_node_id(leader))
         case traffic.StderrLogged(lines=lines):
@@ -133,10 +133,10 @@ def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:
     match event:
         case e.NodeState(node=node, progress=progress, beliefs=beliefs):
             return (node, *(peer.node for peer in progress), *(belief.node for belief in beliefs))
-        case e.Verdict(node=node, subject=subject) | e.Shadow(node=node, subject=subject):
+        case e.SuspicionChanged(node=node, subject=subject) | e.ShadowSuspicion(node=node, subject=subject):
             return (node, subject)
-        case e.RumourLearned(node=node, origin=origin, teller=teller):
-            return (node, origin, teller)
-        case e.ProcessChanged(node=node) | e.NodeReady(node=node) | e.RoleTaken(node=node):
+        case e.RumourLearned(node=node, origin=origin, sender=sender):
+            return (node, origin, sender)
+        case e.ProcessChanged(node=node) | e.NodeReady(node=node) | e.RoleReported(node=node):
             return (node,)
     return ()

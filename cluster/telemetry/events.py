@@ -1,8 +1,8 @@
 """The telemetry events that a lab's nodes and supervisor report. Screens, monitors and recordings consume them.
 
-Recordings store each event's tag and field order, and `faultline export` writes its class name and field names, so none
-of these may change. Some stored names differ from the terms in use elsewhere: a "light" is the status of a check, a
-"seat" is an attached client, a "mistake" is an injected bug, and a "belief" is what a node knows about a peer.
+Recordings store each event's tag and field order, and `faultline export` writes its name and field names, so none
+of these may change. A renamed class is listed in `exported_names`, and a renamed field keeps its stored name through
+`msgspec.field(name=...)`.
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.
@@ -22,10 +22,10 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.exits import UnexpectedExit as UnexpectedExit
-from cluster.telemetry.membership_events import GroupChanged as GroupChanged
-from cluster.telemetry.membership_events import NodeEnlisted as NodeEnlisted
+from cluster.telemetry.membership_events import MembershipReported as MembershipReported
+from cluster.telemetry.membership_events import NodeAdded as NodeAdded
 from cluster.telemetry.membership_events import NodeReady as NodeReady
-from cluster.telemetry.membership_events import SnapshotMade as SnapshotMade
+from cluster.telemetry.membership_events import SnapshotSaved as SnapshotSaved
 from cluster.telemetry.traffic import BUILT_IN, TrafficEvent
 from cluster.telemetry.violations import ViolationDetail
 
@@ -105,19 +105,19 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
 
 
-class RoleTaken(msgspec.Struct, frozen=True, array_like=True, tag="role"):
-    """A node's new role, term or leader. `why` describes `cause` for display."""
+class RoleReported(msgspec.Struct, frozen=True, array_like=True, tag="role"):
+    """A node's new role, term or leader. `reason` describes `cause` for display."""
 
     node: NodeId
     at_us: Micros
     role: str
     term: int
     leader: NodeId | None
-    why: str
+    reason: str = msgspec.field(name="why")
     cause: RoleReason | None = None
 
 
-class VoteGiven(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
+class VoteReported(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
     """The response of `node` to a vote request, or to a pre-vote if `pre`. `reason` describes `cause` for display."""
 
     node: NodeId
@@ -130,7 +130,7 @@ class VoteGiven(msgspec.Struct, frozen=True, array_like=True, tag="vote"):
     cause: VoteReason | None = None
 
 
-class Verdict(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
+class SuspicionChanged(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
     """The active failure detector of `node` started (`convicted`) or stopped suspecting the peer `subject`."""
 
     node: NodeId
@@ -142,7 +142,7 @@ class Verdict(msgspec.Struct, frozen=True, array_like=True, tag="verdict"):
     silence_us: Micros
 
 
-class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
+class ShadowSuspicion(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
     """A shadow failure detector, which runs only for comparison, would have convicted `subject`."""
 
     node: NodeId
@@ -153,14 +153,14 @@ class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="shadow"):
 
 
 class RumourLearned(msgspec.Struct, frozen=True, array_like=True, tag="rumour"):
-    """`node` received a rumour (a value that demonstrates gossip) from the peer `teller`. It started at `origin`."""
+    """`node` received a rumour (a value that demonstrates gossip) from the peer `sender`. It started at `origin`."""
 
     node: NodeId
     at_us: Micros
     key: str
     origin: NodeId
     version: int
-    teller: NodeId
+    sender: NodeId = msgspec.field(name="teller")
     text: str
 
 
@@ -174,7 +174,7 @@ class LogTruncated(msgspec.Struct, frozen=True, array_like=True, tag="trunc"):
     term: int
 
 
-class AppliedMark(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
+class DigestReported(msgspec.Struct, frozen=True, array_like=True, tag="mark"):
     """Safety evidence: a chained digest of the entries that the node applied up to `index`."""
 
     node: NodeId
@@ -209,7 +209,7 @@ class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
     since_us: Micros
 
 
-class FaultHeard(msgspec.Struct, frozen=True, array_like=True, tag="fault-ack"):
+class FaultPlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="fault-ack"):
     """The node has applied `version` of the fault plan, which lists the active link, clock and disk faults."""
 
     node: NodeId
@@ -225,12 +225,12 @@ class TelemetryLost(msgspec.Struct, frozen=True, array_like=True, tag="lost"):
     count: int
 
 
-class NodeComplaint(msgspec.Struct, frozen=True, array_like=True, tag="complaint"):
+class NodeWarning(msgspec.Struct, frozen=True, array_like=True, tag="complaint"):
     """A warning from a node, such as invalid input on a port, failed authentication or a disk error."""
 
     node: NodeId
     at_us: Micros
-    what: str
+    message: str = msgspec.field(name="what")
 
 
 # ---- events from the supervisor -------------------------------------------------------------------------------------
@@ -254,7 +254,7 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     fanout: int
     started_wall_s: float  # Unix time, for display
     version: str
-    mistakes: tuple[str, ...]  # injected bugs, as names of policy fields
+    injected_bugs: tuple[str, ...] = msgspec.field(name="mistakes")  # names of policy fields
     committed: int = 0  # the commit index of the previous lab that used this data directory
     committed_term: int = 0
     tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
@@ -279,14 +279,14 @@ class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
 
 
 class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):
-    """A node's process is now "starting", "up", "paused" or "down". `why` is for display: "SIGKILL (crash #3)"."""
+    """A node's process is now "starting", "up", "paused" or "down". `reason` is for display: "SIGKILL (crash #3)"."""
 
     at_us: Micros
     node: NodeId
     state: str
     pid: int
     epoch: int
-    why: str
+    reason: str = msgspec.field(name="why")
 
 
 class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
@@ -295,7 +295,7 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
     Attributes:
         kind: The command verb.
         text: The canonical command, with roles resolved to nodes.
-        asked: The command as typed.
+        requested_text: The command as typed.
         until_us: The deadline, or 0 for none.
         changed_us: When an active fault lost some of its targets. `at_us` remains its start time.
     """
@@ -304,14 +304,14 @@ class FaultBegan(msgspec.Struct, frozen=True, array_like=True, tag="fault+"):
     id: int
     kind: str
     text: str
-    asked: str
+    requested_text: str = msgspec.field(name="asked")
     targets: tuple[NodeId, ...]
     until_us: Micros
     by: str
     changed_us: Micros = 0
 
 
-# Values of `FaultEnded.why` that readers act on. Recordings store them, so they must not be reworded.
+# Values of `FaultEnded.reason` that readers act on. Recordings store them, so they must not be reworded.
 ENDED_WITH_LAB = "the lab ended"
 ENDED_BY_CRASH = "the process was killed"
 
@@ -320,13 +320,13 @@ class FaultEnded(msgspec.Struct, frozen=True, array_like=True, tag="fault-"):
     """A fault ended.
 
     Attributes:
-        why: "expired", "undone", "healed", "done", or one of the constants above.
+        reason: "expired", "undone", "healed", "done", or one of the constants above.
         residue: The effects that cannot be undone, or "".
     """
 
     at_us: Micros
     id: int
-    why: str
+    reason: str = msgspec.field(name="why")
     residue: str
 
 
@@ -338,7 +338,7 @@ class PlanChanged(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
     sides: tuple[tuple[NodeId, ...], ...]
 
 
-# The `seat` of the `CommandDone` that reports that recording stopped before the lab did.
+# The `client_name` of the `CommandDone` that reports that recording stopped before the lab did.
 RECORDER = "recorder"
 
 
@@ -346,12 +346,12 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
     """The response to a command. `answer` is one line for display; the last three fields mirror `CommandResult`.
 
     Attributes:
-        seat: The name of the client that submitted the command.
+        client_name: The name of the client that submitted the command.
         text: The command.
     """
 
     at_us: Micros
-    seat: str
+    client_name: str = msgspec.field(name="seat")
     request: int
     text: str
     ok: bool
@@ -361,9 +361,11 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
     fault: int = 0
 
     @classmethod
-    def from_result(cls, at_us: Micros, seat: str, request: int, text: str, result: CommandResult) -> CommandDone:
+    def from_result(
+        cls, at_us: Micros, client_name: str, request: int, text: str, result: CommandResult
+    ) -> CommandDone:
         ok = result.outcome.succeeded or result.outcome is CommandOutcome.CANCELLED
-        return cls(at_us, seat, request, text, ok, result.detail, result.outcome, result.value, result.fault)
+        return cls(at_us, client_name, request, text, ok, result.detail, result.outcome, result.value, result.fault)
 
     @property
     def result(self) -> CommandResult:
@@ -371,11 +373,11 @@ class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
         return CommandResult(outcome, self.answer, self.value, self.fault)
 
 
-class SeatChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
+class AttachmentChanged(msgspec.Struct, frozen=True, array_like=True, tag="seat"):
     """A client attached to the lab or detached from it."""
 
     at_us: Micros
-    seat: str
+    client_name: str = msgspec.field(name="seat")
     joined: bool
     observer: bool
 
@@ -402,11 +404,14 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
     longest_gap_us: Micros = 0  # the longest single such period
 
 
-class LightChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
-    """The status of a check: "ok", "violated" or "unknown". `light` is "linearizable", "acked" or an invariant name."""
+class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
+    """The status of a check: "ok", "violated" or "unknown".
+
+    `check_name` is "linearizable", "acked" or the name of an invariant.
+    """
 
     at_us: Micros
-    light: str
+    check_name: str = msgspec.field(name="light")
     state: str
     evidence: str
     checked: int
@@ -438,35 +443,35 @@ class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
 
 
 class LabClosed(msgspec.Struct, frozen=True, array_like=True, tag="closed"):
-    """The lab stopped, for the reason `why`. `clean` is true for an orderly shutdown."""
+    """The lab stopped. `clean` is true for an orderly shutdown."""
 
     at_us: Micros
     clean: bool
-    why: str
+    reason: str = msgspec.field(name="why")
 
 
 NodeEvent = (
     NodeState
     | NodeReady
-    | RoleTaken
-    | VoteGiven
-    | Verdict
-    | Shadow
+    | RoleReported
+    | VoteReported
+    | SuspicionChanged
+    | ShadowSuspicion
     | RumourLearned
     | LogTruncated
-    | SnapshotMade
-    | GroupChanged
-    | AppliedMark
+    | SnapshotSaved
+    | MembershipReported
+    | DigestReported
     | LeaderCommit
     | ClockGap
     | DiskStalled
-    | FaultHeard
+    | FaultPlanApplied
     | TelemetryLost
-    | NodeComplaint
+    | NodeWarning
 )
 TruthEvent = (
     LabOpened
-    | NodeEnlisted
+    | NodeAdded
     | ProcessChanged
     | UnexpectedExit
     | FaultBegan
@@ -474,10 +479,10 @@ TruthEvent = (
     | PlanChanged
     | TuningChanged
     | CommandDone
-    | SeatChanged
+    | AttachmentChanged
     | LabKept
     | OpsCounted
-    | LightChanged
+    | CheckStatusChanged
     | AckedCounted
     | FreezeChanged
     | Heartbeat

@@ -15,18 +15,18 @@ class UnexpectedExit(msgspec.Struct, frozen=True, array_like=True, tag="exit"):
     """The supervisor's report that a node or workload client exited unexpectedly.
 
     Attributes:
-        how: A description for display, such as "SIGKILL from outside".
+        description: A description for display, such as "SIGKILL from outside".
         signal: The signal name, or "".
         exit_code: None after a signal, or if the process could not be started.
-        last_words: The last lines of its standard error.
-        by_itself: Whether the process failed by itself, rather than being killed from outside.
+        log_tail: The last lines of its standard error.
+        crashed: Whether the process failed by itself, rather than being killed from outside.
     """
 
     at_us: Micros
     process: str
     pid: int
-    how: str
+    description: str = msgspec.field(name="how")
     signal: str
     exit_code: int | None
-    last_words: tuple[str, ...]
-    by_itself: bool
+    log_tail: tuple[str, ...] = msgspec.field(name="last_words")
+    crashed: bool = msgspec.field(name="by_itself")

@@ -121,7 +121,7 @@ def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
 
-def _node_enlisted(view: ClusterView, event: e.NodeEnlisted) -> ClusterView:
+def _node_added(view: ClusterView, event: e.NodeAdded) -> ClusterView:
     lab = view.lab
     if lab is None or event.node in view.nodes:
         return view
@@ -149,7 +149,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
         "pid": event.pid,
         "epoch": event.epoch,
         "since_us": event.at_us,
-        "why": event.why,
+        "reason": event.reason,
     }
     if event.epoch != known.epoch:
         changes |= {"state": None, "cpu_percent": 0.0, "frozen_us": 0, "dropped_before": ()}
@@ -159,9 +159,9 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
             end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
             event.node,
             event.at_us,
-            humanize_durations(event.why),
+            humanize_durations(event.reason),
         )
-    return _add_log_line(view, event.at_us, event.node, _PROCESS_TAGS[state], event.why, pid=event.pid or known.pid)
+    return _add_log_line(view, event.at_us, event.node, _PROCESS_TAGS[state], event.reason, pid=event.pid or known.pid)
 
 
 _PROCESS_TAGS = {"starting": "START", "up": "UP", "paused": "PAUSE", "down": "DOWN"}
@@ -201,29 +201,29 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
 # ---- Raft ---------------------------------------------------------------------------------------------------------
 
 
-def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
+def _role_reported(view: ClusterView, event: e.RoleReported) -> ClusterView:
     view = _update_role(view, event)
     if event.role == "leader":
         view = begin_leader_term(view, event)
-        text = event.why if view.is_own and not event.term else f"term {event.term}: {event.why}"
+        text = event.reason if view.is_own and not event.term else f"term {event.term}: {event.reason}"
         return _add_log_line(view, event.at_us, event.node, "LEADER", text)
     if event.role in ("candidate", "precandidate"):
         election_term = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
-        return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {election_term}: {event.why}")
+        return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {election_term}: {event.reason}")
     after = resign(
         end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
         event.node,
         event.at_us,
-        humanize_durations(event.why),
+        humanize_durations(event.reason),
     )
     if after is view:
         return view
     led_term = next(leader_term.term for leader_term in reversed(after.leader_terms) if leader_term.node == event.node)
-    return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led_term}: {event.why}")
+    return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led_term}: {event.reason}")
 
 
-def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
+def _update_role(view: ClusterView, event: e.RoleReported) -> ClusterView:
     """Apply a role change to the node's last periodic state, so that a new leader is not shown as a follower."""
     node = view.nodes.get(event.node)
     if node is None or node.state is None or event.at_us <= node.state.at_us:
@@ -241,7 +241,7 @@ def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
     return _replace_node(view, event.node, state=state)
 
 
-def _vote_given(view: ClusterView, event: e.VoteGiven) -> ClusterView:
+def _vote_reported(view: ClusterView, event: e.VoteReported) -> ClusterView:
     view = replace(view, votes=(*view.votes, event)[-VOTES_MAX:])
     vote_kind = "pre-vote" if event.pre else "vote"
     decision = "grants" if event.granted else "rejects"
@@ -265,7 +265,7 @@ def _log_truncated(view: ClusterView, event: e.LogTruncated) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, "TRUNC", f"{text} in term {event.term}")
 
 
-def _snapshot_made(view: ClusterView, event: e.SnapshotMade) -> ClusterView:
+def _snapshot_saved(view: ClusterView, event: e.SnapshotSaved) -> ClusterView:
     size = f"{event.size_bytes / 1024:.0f} kB" if event.size_bytes >= 1024 else f"{event.size_bytes} bytes"
     if event.leader:
         text = f"installed snapshot from {event.leader} at index {event.index} ({size}): log too far behind"
@@ -274,7 +274,7 @@ def _snapshot_made(view: ClusterView, event: e.SnapshotMade) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, "SNAP", text)
 
 
-def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
+def _membership_reported(view: ClusterView, event: e.MembershipReported) -> ClusterView:
     """Adopt the newest leader's configuration. Its voters and quorum apply whether or not it is committed."""
     known = view.group
     lab = view.lab
@@ -314,7 +314,7 @@ def _evidence_only(view: ClusterView, event: e.Event) -> ClusterView:
 # ---- gossip and suspicion -----------------------------------------------------------------------------------------
 
 
-def _verdict(view: ClusterView, event: e.Verdict) -> ClusterView:
+def _suspicion_changed(view: ClusterView, event: e.SuspicionChanged) -> ClusterView:
     verdict = classify_verdict(view, event)
     view = replace(view, verdicts=(*view.verdicts, verdict)[-VERDICTS_MAX:])
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
@@ -383,11 +383,11 @@ def _telemetry_lost(view: ClusterView, event: e.TelemetryLost) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, "LOST", f"events not delivered to the checkers: {event.count}")
 
 
-def _node_complaint(view: ClusterView, event: e.NodeComplaint) -> ClusterView:
+def _node_warning(view: ClusterView, event: e.NodeWarning) -> ClusterView:
     known = view.nodes.get(event.node)
     if known is not None:
-        view = _replace_node(view, event.node, complaints=known.complaints + 1, last_complaint=event.what)
-    return _add_log_line(view, event.at_us, event.node, "WARN", event.what)
+        view = _replace_node(view, event.node, warning_count=known.warning_count + 1, last_warning=event.message)
+    return _add_log_line(view, event.at_us, event.node, "WARN", event.message)
 
 
 # ---- faults, commands and checks ------------------------------------------------------------------------------------
@@ -412,13 +412,13 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
     ended = view.faults.get(event.id)
     if ended is None:
         return view
-    past = PastFault(fault=ended.fault, ended_us=event.at_us, why=event.why, residue=event.residue)
+    past = PastFault(fault=ended.fault, ended_us=event.at_us, reason=event.reason, residue=event.residue)
     left = {number: fault for number, fault in view.faults.items() if number != event.id}
     view = replace(view, faults=left, past_faults=(*view.past_faults, past)[-PAST_FAULTS_MAX:])
     if ended.fault.kind == "pause":
         view = apply_pause_change(view, ended.fault.targets, event.at_us)
     residue = f" ({event.residue})" if event.residue else ""
-    text = f"{display_command(ended.fault.text)}  #{event.id} {display_end_reason(event.why)}{residue}"
+    text = f"{display_command(ended.fault.text)}  #{event.id} {display_end_reason(event.reason)}{residue}"
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
 
 
@@ -441,13 +441,13 @@ def _ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
     return with_new_sample(replace(view, ops=event), event.at_us)
 
 
-def _check_changed(view: ClusterView, event: e.LightChanged) -> ClusterView:
-    before = view.checks.get(event.light)
-    view = replace(view, checks=keep_newest({**view.checks, event.light: event}, CHECKS_MAX))
+def _check_changed(view: ClusterView, event: e.CheckStatusChanged) -> ClusterView:
+    before = view.checks.get(event.check_name)
+    view = replace(view, checks=keep_newest({**view.checks, event.check_name: event}, CHECKS_MAX))
     if (before is not None and before.state == event.state) or (before is None and event.state == "ok"):
         return view
     evidence = describe_check(event)
-    status = f"{display_check(event.light)} {event.state}"
+    status = f"{display_check(event.check_name)} {event.state}"
     return _add_log_line(view, event.at_us, "", "LIGHT", f"{status}: {evidence}" if evidence else status)
 
 
@@ -476,9 +476,9 @@ def _heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
 
 def _lab_closed(view: ClusterView, event: e.LabClosed) -> ClusterView:
     view = end_leader_terms(
-        replace(view, closed=event.why or "the lab ended", clean=event.clean), event.at_us, lambda leader_term: True
+        replace(view, closed=event.reason or "the lab ended", clean=event.clean), event.at_us, lambda leader_term: True
     )
-    return _add_log_line(view, event.at_us, "", "LAB", event.why)
+    return _add_log_line(view, event.at_us, "", "LAB", event.reason)
 
 
 # ---- user-supplied nodes --------------------------------------------------------------------------------------------
@@ -506,35 +506,35 @@ def _intervened(view: ClusterView, event: t.Intervened) -> ClusterView:
 
 RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.LabOpened: _lab_opened,
-    e.NodeEnlisted: _node_enlisted,
+    e.NodeAdded: _node_added,
     e.ProcessChanged: _process_changed,
     e.UnexpectedExit: _unexpected_exit,
     e.NodeReady: _node_ready,
     e.NodeState: _node_state,
-    e.RoleTaken: _role_taken,
-    e.VoteGiven: _vote_given,
+    e.RoleReported: _role_reported,
+    e.VoteReported: _vote_reported,
     e.LogTruncated: _log_truncated,
-    e.SnapshotMade: _snapshot_made,
-    e.GroupChanged: _group_changed,
+    e.SnapshotSaved: _snapshot_saved,
+    e.MembershipReported: _membership_reported,
     e.DiskStalled: _disk_stalled,
-    e.AppliedMark: _evidence_only,
+    e.DigestReported: _evidence_only,
     e.LeaderCommit: _evidence_only,
-    e.FaultHeard: _evidence_only,
-    e.Shadow: _evidence_only,
-    e.Verdict: _verdict,
+    e.FaultPlanApplied: _evidence_only,
+    e.ShadowSuspicion: _evidence_only,
+    e.SuspicionChanged: _suspicion_changed,
     e.TuningChanged: _tuning_changed,
     e.RumourLearned: _rumour_learned,
     e.ClockGap: _clock_gap,
     e.TelemetryLost: _telemetry_lost,
-    e.NodeComplaint: _node_complaint,
+    e.NodeWarning: _node_warning,
     e.FaultBegan: _fault_began,
     e.FaultEnded: _fault_ended,
     e.PlanChanged: _plan_changed,
     e.CommandDone: _command_done,
-    e.SeatChanged: apply_client_change,
+    e.AttachmentChanged: apply_client_change,
     e.LabKept: lambda view, event: replace(view, kept=True),
     e.OpsCounted: _ops_counted,
-    e.LightChanged: _check_changed,
+    e.CheckStatusChanged: _check_changed,
     e.AckedCounted: _acked_counted,
     e.FreezeChanged: _freeze_changed,
     e.Heartbeat: _heartbeat,

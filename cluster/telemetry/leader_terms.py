@@ -12,7 +12,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import RoleTaken
+from cluster.telemetry.events import RoleReported
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 
 
@@ -24,14 +24,14 @@ def end_leader_terms(view: ClusterView, at_us: Micros, should_end: Callable[[Lea
     return view if leader_terms == view.leader_terms else replace(view, leader_terms=leader_terms)
 
 
-def resign(view: ClusterView, node: NodeId, at_us: Micros, why: str) -> ClusterView:
+def resign(view: ClusterView, node: NodeId, at_us: Micros, reason: str) -> ClusterView:
     """Record that the node stepped down. Return the same view if it already had, or never led."""
     index = next(
         (index for index in range(len(view.leader_terms) - 1, -1, -1) if view.leader_terms[index].node == node), -1
     )
     if index < 0 or view.leader_terms[index].resigned_us or view.leader_terms[index].began_us > at_us:
         return view
-    resigned = replace(view.leader_terms[index], resigned_us=at_us, why=why)
+    resigned = replace(view.leader_terms[index], resigned_us=at_us, reason=reason)
     return replace(view, leader_terms=(*view.leader_terms[:index], resigned, *view.leader_terms[index + 1 :]))
 
 
@@ -49,7 +49,7 @@ def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:
     return last is not None and last.kind == "PAUSE"
 
 
-def begin_leader_term(view: ClusterView, event: RoleTaken) -> ClusterView:
+def begin_leader_term(view: ClusterView, event: RoleReported) -> ClusterView:
     """Insert a leader term in order of start time, whatever the arrival order. Each term ends when the next starts."""
     at_us = event.at_us
     before = [

@@ -110,15 +110,15 @@ def _build_vote_reason(code: VoteRule, fields: dict[str, str]) -> VoteReason:
     )
 
 
-def _upgrade_role(event: e.RoleTaken) -> e.RoleTaken:
+def _upgrade_role(event: e.RoleReported) -> e.RoleReported:
     return (
         event
         if event.cause is not None
-        else replace(event, cause=_parse_role_reason(event.why, event.role, event.term))
+        else replace(event, cause=_parse_role_reason(event.reason, event.role, event.term))
     )
 
 
-def _upgrade_vote(event: e.VoteGiven) -> e.VoteGiven:
+def _upgrade_vote(event: e.VoteReported) -> e.VoteReported:
     return event if event.cause is not None else replace(event, cause=_parse_vote_reason(event.reason))
 
 
@@ -139,8 +139,8 @@ _LOST_WRITES: Final = re.compile(
 )
 
 
-def _upgrade_check(event: e.LightChanged) -> e.LightChanged:
-    """Add the violation details to the status of a violated check, which is stored as `LightChanged`."""
+def _upgrade_check(event: e.CheckStatusChanged) -> e.CheckStatusChanged:
+    """Add the violation details to the status of a violated check, which is stored as `CheckStatusChanged`."""
     if event.detail is not None or event.state != "violated":
         return event
     return replace(event, detail=_parse_violation(event.evidence))
@@ -195,8 +195,8 @@ def _upgrade_command(event: e.CommandDone) -> e.CommandDone:
 
 
 def _parse_command_outcome(event: e.CommandDone, verb: str) -> CommandOutcome:
-    """Derive how a command ended. `event.seat` is the client that sent it, and `event.answer` the response text."""
-    if event.seat == e.RECORDER and event.text == "record":
+    """Derive how a command ended. `event.answer` is the response text."""
+    if event.client_name == e.RECORDER and event.text == "record":
         return (
             CommandOutcome.RECORDING_STOPPED
             if event.answer.startswith("recording ")
@@ -212,8 +212,8 @@ def _parse_command_outcome(event: e.CommandDone, verb: str) -> CommandOutcome:
 
 
 _UPGRADES: Final[dict[type, Callable[[Any], e.Event]]] = {
-    e.RoleTaken: _upgrade_role,
-    e.VoteGiven: _upgrade_vote,
-    e.LightChanged: _upgrade_check,
+    e.RoleReported: _upgrade_role,
+    e.VoteReported: _upgrade_vote,
+    e.CheckStatusChanged: _upgrade_check,
     e.CommandDone: _upgrade_command,
 }

@@ -1,4 +1,4 @@
-"""Events about node startup, cluster membership (stored as "group") and snapshots. They are part of `events.Event`."""
+"""Events about node startup, cluster membership and snapshots. They are part of `events.Event`."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class NodeReady(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
     group: Membership | None = None
 
 
-class GroupChanged(msgspec.Struct, frozen=True, array_like=True, tag="group"):
+class MembershipReported(msgspec.Struct, frozen=True, array_like=True, tag="group"):
     """A leader's report of the cluster membership at log entry `index`, and whether that entry is committed."""
 
     node: NodeId
@@ -41,7 +41,7 @@ class GroupChanged(msgspec.Struct, frozen=True, array_like=True, tag="group"):
     committed: bool
 
 
-class SnapshotMade(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
+class SnapshotSaved(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
     """A node took a snapshot at `index` (`leader` is ""), or installed one that it received from `leader`.
 
     The node's log now starts at `first_index`.
@@ -56,7 +56,7 @@ class SnapshotMade(msgspec.Struct, frozen=True, array_like=True, tag="snap"):
     leader: NodeId
 
 
-class NodeEnlisted(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
+class NodeAdded(msgspec.Struct, frozen=True, array_like=True, tag="enlist"):
     """The supervisor added a node to the running lab."""
 
     at_us: Micros

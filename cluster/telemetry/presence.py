@@ -12,14 +12,14 @@ from cluster.telemetry import events as e
 from cluster.telemetry.view import CLIENTS_MAX, ClusterView
 
 
-def apply_client_change(view: ClusterView, event: e.SeatChanged) -> ClusterView:
+def apply_client_change(view: ClusterView, event: e.AttachmentChanged) -> ClusterView:
     """Return the view after a client attached or detached."""
     clients, operators = (
-        tuple(client for client in names if client != event.seat) for names in (view.clients, view.operators)
+        tuple(client for client in names if client != event.client_name) for names in (view.clients, view.operators)
     )
     if event.joined:
-        clients = (*clients, event.seat)[-CLIENTS_MAX:]
-        operators = operators if event.observer else (*operators, event.seat)[-CLIENTS_MAX:]
+        clients = (*clients, event.client_name)[-CLIENTS_MAX:]
+        operators = operators if event.observer else (*operators, event.client_name)[-CLIENTS_MAX:]
     return replace(view, clients=clients, operators=operators)
 
 

@@ -43,11 +43,11 @@ def _tenths(phi: float) -> int:
 
 
 def _role(node: NodeId, at_us: Micros, e: RoleChanged) -> events.NodeEvent:
-    return events.RoleTaken(node, at_us, e.role.value, e.term, e.leader, e.why, e.cause)
+    return events.RoleReported(node, at_us, e.role.value, e.term, e.leader, e.why, e.cause)
 
 
 def _vote(node: NodeId, at_us: Micros, e: VoteDecided) -> events.NodeEvent:
-    return events.VoteGiven(node, at_us, e.candidate, e.term, e.pre, e.granted, e.reason, e.cause)
+    return events.VoteReported(node, at_us, e.candidate, e.term, e.pre, e.granted, e.reason, e.cause)
 
 
 def _truncated(node: NodeId, at_us: Micros, e: Truncated) -> events.NodeEvent:
@@ -55,15 +55,15 @@ def _truncated(node: NodeId, at_us: Micros, e: Truncated) -> events.NodeEvent:
 
 
 def _snapshot(node: NodeId, at_us: Micros, e: SnapshotTaken) -> events.NodeEvent:
-    return events.SnapshotMade(node, at_us, e.index, e.term, e.size_bytes, e.first_index, "")
+    return events.SnapshotSaved(node, at_us, e.index, e.term, e.size_bytes, e.first_index, "")
 
 
 def _installed(node: NodeId, at_us: Micros, e: SnapshotInstalled) -> events.NodeEvent:
-    return events.SnapshotMade(node, at_us, e.index, e.term, e.size_bytes, e.index + 1, e.leader)
+    return events.SnapshotSaved(node, at_us, e.index, e.term, e.size_bytes, e.index + 1, e.leader)
 
 
 def _group(node: NodeId, at_us: Micros, e: MembershipChanged) -> events.NodeEvent:
-    return events.GroupChanged(node, at_us, e.index, e.term, e.membership, e.committed)
+    return events.MembershipReported(node, at_us, e.index, e.term, e.membership, e.committed)
 
 
 def _stalled(node: NodeId, at_us: Micros, e: StorageStalled) -> events.NodeEvent:
@@ -71,11 +71,11 @@ def _stalled(node: NodeId, at_us: Micros, e: StorageStalled) -> events.NodeEvent
 
 
 def _verdict(node: NodeId, at_us: Micros, e: VerdictChanged) -> events.NodeEvent:
-    return events.Verdict(node, at_us, e.subject, e.convicted, _tenths(e.phi), e.detector, e.silence_us)
+    return events.SuspicionChanged(node, at_us, e.subject, e.convicted, _tenths(e.phi), e.detector, e.silence_us)
 
 
 def _shadow(node: NodeId, at_us: Micros, e: ShadowConvicted) -> events.NodeEvent:
-    return events.Shadow(node, at_us, e.subject, e.detector, e.silence_us)
+    return events.ShadowSuspicion(node, at_us, e.subject, e.detector, e.silence_us)
 
 
 def _rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.NodeEvent:
@@ -83,7 +83,7 @@ def _rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.NodeEvent:
 
 
 def _marked(node: NodeId, at_us: Micros, e: AppliedDigest) -> events.NodeEvent:
-    return events.AppliedMark(node, at_us, e.index, e.term, e.digest)
+    return events.DigestReported(node, at_us, e.index, e.term, e.digest)
 
 
 def _committed(node: NodeId, at_us: Micros, e: LeaderCommitted) -> events.NodeEvent:

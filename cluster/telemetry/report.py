@@ -62,7 +62,7 @@ class Reporter:
         self.script = script or ScriptTracker()
         self._initial_nodes: tuple[NodeId, ...] = ()
         self._ready: dict[NodeId, Micros] = {}
-        self._leaders: list[e.RoleTaken] = []
+        self._leaders: list[e.RoleReported] = []
         self._faults: dict[int, _FaultRecord] = {}
         self._verdicts = CappedList[Entry](VERDICTS_REPORTED_MAX)
         self._false_verdicts = 0
@@ -86,7 +86,9 @@ class Reporter:
         """Record what happened before this client attached: nodes may be up and a leader elected."""
         self._initial_nodes = initial.lab.nodes if initial.lab else ()
         self._ready |= {name: node.since_us for name, node in initial.nodes.items() if node.process == "up"}
-        self._leaders += [e.RoleTaken(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.leader_terms]
+        self._leaders += [
+            e.RoleReported(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.leader_terms
+        ]
         for active in initial.faults.values():
             self._record_fault(active.fault)
         for period in initial.tunings:
@@ -105,8 +107,8 @@ class Reporter:
             self._record_event(event)
             if self.view.tunings is not tunings_before and self.view.tunings:
                 self._tunings.begin_period(self.view, self.view.tunings[-1])
-            if isinstance(event, e.LightChanged):
-                self._record_check(event, before.get(event.light))
+            if isinstance(event, e.CheckStatusChanged):
+                self._record_check(event, before.get(event.check_name))
 
     def _record_event(self, event: e.Event) -> None:
         match event:
@@ -114,13 +116,13 @@ class Reporter:
                 self._initial_nodes = event.nodes
             case e.NodeReady():
                 self._ready.setdefault(event.node, event.at_us)
-            case e.RoleTaken(role="leader"):
+            case e.RoleReported(role="leader"):
                 self._leaders.append(event)
             case e.FaultBegan():
                 self._record_fault(event)
             case e.FaultEnded() if event.id in self._faults:
                 self._faults[event.id].ended_us = event.at_us
-            case e.Verdict(convicted=True):
+            case e.SuspicionChanged(convicted=True):
                 self._verdicts.append(self._verdict(event))
                 self._false_verdicts += self.view.verdicts[-1].truth == "false"
                 self._tunings.record_suspicion(self.view.verdicts[-1])
@@ -146,26 +148,26 @@ class Reporter:
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
         """Record an exit. A node defect is a violation, as in the simulator; a disk or port failure is not."""
         self._exits.append(exit)
-        self.has_failed_process |= exit.by_itself
+        self.has_failed_process |= exit.crashed
         self.violated |= (
-            exit.process in self.view.nodes and exit.by_itself and bool(exit.signal or exit.exit_code == EXIT_DEFECT)
+            exit.process in self.view.nodes and exit.crashed and bool(exit.signal or exit.exit_code == EXIT_DEFECT)
         )
 
     def _record_command(self, event: e.CommandDone) -> None:
         outcome = event.result.outcome
         at_ms = self._ms_since_opening(event.at_us)
         if not self.script.record_response(event):
-            if event.seat == self.script.client_name:
+            if event.client_name == self.script.client_name:
                 return  # the `thaw` and `heal` that end every headless run
             other = {
-                "by": event.seat,
+                "by": event.client_name,
                 "text": event.text,
                 "at_ms": at_ms,
                 "outcome": outcome.value,
                 "detail": event.answer,
             }
             self._other_commands.append(other)
-        if event.seat == e.RECORDER:
+        if event.client_name == e.RECORDER:
             self.write_errors.append(event.answer)
         if outcome in (CommandOutcome.MET, CommandOutcome.MISSED):
             self._expectations.append({"text": event.text, "at_ms": at_ms, "met": event.ok, "seen": event.answer})
@@ -174,7 +176,7 @@ class Reporter:
         entry = {"text": event.text, "answer": event.answer}
         if outcome is CommandOutcome.NEEDLESS:
             self._needless.append(entry)
-        if event.seat in self._repetitions:
+        if event.client_name in self._repetitions:
             self._record_repetition(event, entry)
         elif not event.ok:
             self._rejected.append(entry)
@@ -185,20 +187,20 @@ class Reporter:
         The command is listed under `refused` at most once, and only if none of its executions succeeded.
         """
         if event.ok:
-            self._repetitions[event.seat] = True
-            self._rejected_repetitions.pop(event.seat, None)
-        elif not self._repetitions[event.seat]:
-            self._rejected_repetitions.setdefault(event.seat, entry)
+            self._repetitions[event.client_name] = True
+            self._rejected_repetitions.pop(event.client_name, None)
+        elif not self._repetitions[event.client_name]:
+            self._rejected_repetitions.setdefault(event.client_name, entry)
 
-    def _record_check(self, event: e.LightChanged, before: e.LightChanged | None) -> None:
+    def _record_check(self, event: e.CheckStatusChanged, before: e.CheckStatusChanged | None) -> None:
         """Record a violated check. List an invariant's violation only if it differs from `before`, the last status."""
         if event.state != "violated":
             return
         self.violated = True
         is_repeated = before is not None and (before.state, before.evidence) == (event.state, event.evidence)
-        if event.light not in _NOT_INVARIANTS and not is_repeated:
+        if event.check_name not in _NOT_INVARIANTS and not is_repeated:
             self._violations.append(
-                {"light": event.light, "at_ms": self._ms_since_opening(event.at_us), "evidence": event.evidence}
+                {"light": event.check_name, "at_ms": self._ms_since_opening(event.at_us), "evidence": event.evidence}
             )
 
     @property
@@ -218,14 +220,14 @@ class Reporter:
             return "no client operation succeeded"
         inconclusive = [check for check in self.view.checks.values() if check.state == "unknown"]
         if inconclusive:
-            return f"{display_check(inconclusive[0].light)}: {inconclusive[0].evidence or 'could not be checked'}"
+            return f"{display_check(inconclusive[0].check_name)}: {inconclusive[0].evidence or 'could not be checked'}"
         return "" if self.view.acked is not None else "the acknowledged writes were not verified in time"
 
     def _ms_since_opening(self, at_us: Micros) -> float | None:
         lab = self.view.lab
         return round((at_us - lab.at_us) / 1000, 1) if lab else None
 
-    def _verdict(self, event: e.Verdict) -> dict[str, Any]:
+    def _verdict(self, event: e.SuspicionChanged) -> dict[str, Any]:
         classified = self.view.verdicts[-1]
         return {
             "observer": event.node,
@@ -262,7 +264,7 @@ class Reporter:
             "profile": lab.profile if lab else None,
             "nodes": len(lab.nodes) if lab else 0,
             "voters": len(lab.voters) if lab else 0,
-            "mistakes": list(lab.mistakes) if lab else [],
+            "mistakes": list(lab.injected_bugs) if lab else [],
             "ready_ms": self._ms_since_opening(max(self._ready[node] for node in self._initial_nodes))
             if self.all_ready
             else None,
@@ -313,7 +315,7 @@ class Reporter:
         return {
             "id": began.id,
             "what": began.text,
-            "asked": began.asked,
+            "asked": began.requested_text,
             "at_ms": to_ms(began.at_us),
             "ended_ms": to_ms(record.ended_us),
             "targets": [
@@ -327,11 +329,11 @@ class Reporter:
             "process": exit.process,
             "pid": exit.pid,
             "at_ms": self._ms_since_opening(exit.at_us),
-            "how": exit.how,
+            "how": exit.description,
             "signal": exit.signal or None,
             "exit_code": exit.exit_code,
-            "last_words": list(exit.last_words),
-            "by_itself": exit.by_itself,
+            "last_words": list(exit.log_tail),
+            "by_itself": exit.crashed,
         }
 
     def _linearizable(self) -> bool | None:

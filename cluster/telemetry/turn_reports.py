@@ -1,7 +1,7 @@
 """The wire format in which live nodes send the debugger's trace: their turns and their lost messages.
 
 A *turn* is the handling of one input by one node. It passes through these stages:
-1. The node captures it as a plain tuple (`Note`), which is cheap, and encodes a batch with `encode_turn_reports`.
+1. The node captures it as a plain tuple (`RawTurn`), which is cheap, and encodes a batch with `encode_turn_reports`.
 2. The supervisor records and forwards the batch without decoding it.
 3. The debugger decodes each turn to a `TurnReport` with `decode_turn_reports`.
 4. `cluster.causes` merges the turns of all nodes, and only then numbers the steps and messages.
@@ -82,8 +82,8 @@ class _Packed(msgspec.Struct, frozen=True, array_like=True, tag="t", gc=False):
     gossip_reports: tuple[tuple[str, msgspec.Raw], ...] = ()
 
 
-Note = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_Packed`
-SENT: Final = 6  # the index of the sent messages in a `Note`
+RawTurn = tuple[Any, ...]  # an unencoded turn: the tag and the fields of `_Packed`
+SENT: Final = 6  # the index of the sent messages in a `RawTurn`
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(tuple[_Packed | LossReport, ...])
 _INPUTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
@@ -108,7 +108,7 @@ _GOSSIP_REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
 }
 
 
-def turn_note(
+def capture_turn(
     at_us: Micros,
     now: Micros,
     input: ReplicaInput | str,
@@ -116,7 +116,7 @@ def turn_note(
     sent: Sequence[tuple[NodeId, RaftMessage | GossipMessage]] = (),
     writes: Sequence[int] = (),
     reports: Sequence[TraceReport] = (),
-) -> Note:
+) -> RawTurn:
     """Capture a turn as a plain tuple, for `encode_turn_reports`. The arguments are the fields of `TurnReport`."""
     kind = input if isinstance(input, str) else type(input).__name__
     if not reports:
@@ -127,7 +127,7 @@ def turn_note(
     return ("t", at_us, now, kind, input, fields, sent, writes, raft_reports, gossip_reports)
 
 
-def encode_turn_reports(notes: Sequence[Note | LossReport]) -> bytes:
+def encode_turn_reports(notes: Sequence[RawTurn | LossReport]) -> bytes:
     """Encode captured turns and lost messages as the body of one `TraceBatch`."""
     return _encoder.encode(notes)
 

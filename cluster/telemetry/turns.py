@@ -28,7 +28,7 @@ from cluster.core.raft.messages import (
 )
 from cluster.core.raft.ready import Froze, Persisted, RaftEvent, RoleChanged, Tick, Truncated
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.gossip_trace import GossipTraceReport
 from cluster.telemetry.observed import Delivered, ObservedInput, ObservedMessage
 
@@ -227,7 +227,7 @@ class ExternalEvent(msgspec.Struct, frozen=True, gc=False):
     """
 
     step: int
-    event: FaultBegan | FaultEnded | ProcessChanged | LightChanged
+    event: FaultBegan | FaultEnded | ProcessChanged | CheckStatusChanged
     previous_state: str = ""
 
 

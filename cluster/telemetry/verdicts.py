@@ -10,12 +10,12 @@ cannot reach the observer is correct, even if that node is otherwise healthy.
 from __future__ import annotations
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import Verdict
+from cluster.telemetry.events import SuspicionChanged
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.view import ClusterView, VerdictView
 
 
-def classify_verdict(view: ClusterView, event: Verdict) -> VerdictView:
+def classify_verdict(view: ClusterView, event: SuspicionChanged) -> VerdictView:
     """Compare a verdict with the ground truth in `view`."""
     truth, late_us = ("cleared", 0) if not event.convicted else _truth(view, event)
     return VerdictView(
@@ -30,7 +30,7 @@ def classify_verdict(view: ClusterView, event: Verdict) -> VerdictView:
     )
 
 
-def _truth(view: ClusterView, event: Verdict) -> tuple[str, int]:
+def _truth(view: ClusterView, event: SuspicionChanged) -> tuple[str, int]:
     """Return "true" and the detection latency for a correct conviction, or "false" and 0 for a false positive."""
     subject = view.nodes.get(event.subject)
     if subject is not None and subject.process != "up":

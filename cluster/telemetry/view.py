@@ -19,16 +19,16 @@ from cluster.telemetry.events import (
     ENDED_BY_CRASH,
     ENDED_WITH_LAB,
     AckedCounted,
+    CheckStatusChanged,
     FaultBegan,
-    GroupChanged,
     LabOpened,
-    LightChanged,
+    MembershipReported,
     NodeState,
     OpsCounted,
     RumourLearned,
     TuningChanged,
     UnexpectedExit,
-    VoteGiven,
+    VoteReported,
 )
 from cluster.telemetry.traffic import OWN, TrafficView
 
@@ -67,14 +67,14 @@ class NodeView(msgspec.Struct, frozen=True):
     pid: int = 0
     epoch: int = 0  # the start number of the process
     since_us: Micros = 0  # of the process state
-    why: str = ""  # the reason for the process state, for display
+    reason: str = msgspec.field(default="", name="why")  # the reason for the process state, for display
     side: int = 0  # 0-based side of the current partition; 0 if there is none
     # From the node. `state` is None until the first report, and goes stale after a pause or crash.
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
     frozen_us: Micros = 0  # the last clock gap it noticed
-    complaints: int = 0  # the number of warnings that it reported
-    last_complaint: str = ""
+    warning_count: int = msgspec.field(default=0, name="complaints")  # the number of warnings that it reported
+    last_warning: str = msgspec.field(default="", name="last_complaint")
     # The value of `state.dropped` when the current partition started.
     dropped_before: tuple[tuple[NodeId, int], ...] = ()
 
@@ -86,11 +86,11 @@ class FaultView(msgspec.Struct, frozen=True):
 
 
 class PastFault(msgspec.Struct, frozen=True):
-    """A fault that has ended. `why` and `residue` are as in `FaultEnded`."""
+    """A fault that has ended. `reason` and `residue` are as in `FaultEnded`."""
 
     fault: FaultBegan
     ended_us: Micros
-    why: str
+    reason: str = msgspec.field(name="why")
     residue: str
 
 
@@ -105,7 +105,7 @@ class LeaderTerm(msgspec.Struct, frozen=True):
     began_us: Micros
     ended_us: Micros = 0
     resigned_us: Micros = 0  # when the node stepped down or exited
-    why: str = ""
+    reason: str = msgspec.field(default="", name="why")
 
 
 class VerdictView(msgspec.Struct, frozen=True):
@@ -156,9 +156,9 @@ _END_REASON_LABELS = {
 }
 
 
-def display_end_reason(why: str) -> str:
+def display_end_reason(reason: str) -> str:
     """Return the text to show for the stored reason why a fault ended."""
-    return _END_REASON_LABELS.get(why, why)
+    return _END_REASON_LABELS.get(reason, reason)
 
 
 def display_tag(kind: str) -> str:
@@ -276,19 +276,19 @@ class ClusterView(msgspec.Struct, frozen=True):
     lab: LabOpened | None = None
     now_us: Micros = 0
     nodes: dict[NodeId, NodeView] = {}
-    group: GroupChanged | None = None  # the newest cluster membership that a leader reported
+    group: MembershipReported | None = None  # the newest cluster membership that a leader reported
     plan: FaultPlan = FaultPlan()
     sides: tuple[tuple[NodeId, ...], ...] = ()
     faults: dict[int, FaultView] = {}
     past_faults: tuple[PastFault, ...] = ()
     exits: tuple[UnexpectedExit, ...] = ()
     leader_terms: tuple[LeaderTerm, ...] = msgspec.field(default=(), name="reigns")  # leader terms, oldest first
-    votes: tuple[VoteGiven, ...] = ()
+    votes: tuple[VoteReported, ...] = ()
     verdicts: tuple[VerdictView, ...] = ()  # failure detector decisions
     rumours: tuple[Rumour, ...] = ()
     ops: OpsCounted | None = None
     acked: AckedCounted | None = None
-    checks: dict[str, LightChanged] = msgspec.field(
+    checks: dict[str, CheckStatusChanged] = msgspec.field(
         default_factory=dict, name="lights"
     )  # the latest status of each check, by name
     log: tuple[LogLine, ...] = ()

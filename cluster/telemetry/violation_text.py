@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.histories import client_of
 from cluster.telemetry.violations import ViolationDetail
 
 _OPERATIONS: Final = {"read": "read {} from {}", "write": "wrote {} to {}", "cas": "swapped {} in {}"}
 
 
-def describe_check(status: LightChanged) -> str:
+def describe_check(status: CheckStatusChanged) -> str:
     """Return the text that explains a check's status. A violation by a client's operation gets a short description."""
     detail = status.detail
     if detail is not None and detail.lost and len(detail.values) == 2:

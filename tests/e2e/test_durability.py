@@ -40,7 +40,7 @@ class ConcurrentClient:
                 for event in batch:
                     if (
                         isinstance(event, CommandDone)
-                        and event.seat == self.session.name
+                        and event.client_name == self.session.name
                         and event.request in self._pending
                     ):
                         self._pending.pop(event.request).set_result(event)

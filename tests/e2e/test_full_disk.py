@@ -20,7 +20,7 @@ SIZES_KIB = range(900, 6_900, 300)
 
 def down(view: ClusterView) -> dict[NodeId, str]:
     """Return the last warning of each node that is down."""
-    return {node.node: node.last_complaint for node in view.nodes.values() if node.process == "down"}
+    return {node.node: node.last_warning for node in view.nodes.values() if node.process == "down"}
 
 
 async def fill_disk_and_recover(labs: Labs, disk: SmallDisk, kib: int, snapshot_every: int) -> None:
@@ -42,7 +42,7 @@ async def fill_disk_and_recover(labs: Labs, disk: SmallDisk, kib: int, snapshot_
     assert view.acked is not None
     assert view.acked.acked > 0
     assert view.acked.lost == 0
-    assert {light.light: light.state for light in view.checks.values() if light.state == "violated"} == {}
+    assert {light.check_name: light.state for light in view.checks.values() if light.state == "violated"} == {}
 
 
 @pytest.mark.exhaustive

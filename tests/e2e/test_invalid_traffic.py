@@ -15,7 +15,7 @@ from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net import wire
 from cluster.processes import rundir
 from cluster.telemetry.control import Hello, SubmitCommand
-from cluster.telemetry.events import NodeComplaint, ProcessChanged
+from cluster.telemetry.events import NodeWarning, ProcessChanged
 from cluster.telemetry.roster import leader_of
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener
 
@@ -92,7 +92,7 @@ def _memory(lab: Listener) -> dict[str, int]:
 
 
 def _has_warnings(lab: Listener, about: set[str]) -> bool:
-    return {event.node for event in lab.all_of(NodeComplaint)} >= about
+    return {event.node for event in lab.all_of(NodeWarning)} >= about
 
 
 async def _assert_unaffected(lab: Listener, memory: dict[str, int], leader: str | None) -> None:
@@ -133,7 +133,7 @@ async def test_slow_connections_do_not_block_a_restarted_node(labs: Labs) -> Non
         )
     )
     await slow_clients
-    assert any("too many connections" in event.what for event in lab.all_of(NodeComplaint))
+    assert any("too many connections" in event.message for event in lab.all_of(NodeWarning))
 
 
 @pytest.mark.exhaustive
@@ -195,7 +195,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
     await _expect_disconnect(
         lambda: asyncio.open_unix_connection(path), wire.CONTROL.encode(Hello("seat", "flood")) + flood
     )
-    await lab.until(lambda _: any("pending commands from flood" in event.what for event in lab.all_of(NodeComplaint)))
+    await lab.until(lambda _: any("pending commands from flood" in event.message for event in lab.all_of(NodeWarning)))
     await lab.until(lambda view: view.clients == ("tester",))
     await _assert_unaffected(lab, memory, leader)
 

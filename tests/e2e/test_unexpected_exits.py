@@ -97,7 +97,7 @@ async def test_externally_killed_client_makes_the_run_inconclusive(runtime: Path
 async def test_node_internal_error_is_a_violation_with_its_last_output(runtime: Path) -> None:
     async with held(runtime) as run:
         await run.kill_and_wait(run.observer.view.nodes["n2"].pid, signal.SIGUSR1)
-        why = run.observer.view.nodes["n2"].why
+        why = run.observer.view.nodes["n2"].reason
         code, entry, errors = await run.finish()
     assert (entry["process"], entry["signal"], entry["exit_code"]) == ("n2", None, 1)
     assert entry["last_words"][-1] == "internal error: InvariantViolation: terms never fall: from 7 to 3"

@@ -33,8 +33,8 @@ def process(at_ms: int, node: str, process_state: str) -> e.ProcessChanged:
     return e.ProcessChanged(at(at_ms), node, process_state, 4_000, 1, "")
 
 
-def conviction(at_ms: int, observer: str = "n1", peer: str = "n2") -> e.Verdict:
-    return e.Verdict(observer, at(at_ms), peer, True, 80, "akka", 406 * MS)
+def conviction(at_ms: int, observer: str = "n1", peer: str = "n2") -> e.SuspicionChanged:
+    return e.SuspicionChanged(observer, at(at_ms), peer, True, 80, "akka", 406 * MS)
 
 
 def tuned(at_ms: int, cause: str = "tune", by: str = "me", **values: object) -> e.TuningChanged:

@@ -39,7 +39,7 @@ def lab(count: int, voters: int) -> e.LabOpened:
         fanout=3,
         started_wall_s=1.7e9,
         version="0.1.0",
-        mistakes=(),
+        injected_bugs=(),
     )
 
 
@@ -136,8 +136,8 @@ def leading(table: tuple[e.PeerProgress, ...], quorum_age_us: int) -> dict[str, 
     return {"role": "leader", "progress": table, "quorum_age_us": quorum_age_us, "election_in_us": -1}
 
 
-def became_leader(at_us: int, node: NodeId, term: int) -> e.RoleTaken:
-    return e.RoleTaken(node, at_us, "leader", term, node, "votes of a quorum")
+def became_leader(at_us: int, node: NodeId, term: int) -> e.RoleReported:
+    return e.RoleReported(node, at_us, "leader", term, node, "votes of a quorum")
 
 
 def healthy(count: int = 5, voters: int = 5) -> ClusterView:
@@ -146,9 +146,9 @@ def healthy(count: int = 5, voters: int = 5) -> ClusterView:
     events: list[e.Event] = [lab(count, voters), *up(count)]
     events += [
         became_leader(ZERO + 1 * SECOND, "n1", 6),
-        e.RoleTaken("n1", ZERO + 60 * SECOND, "follower", 6, None, "higher term"),
+        e.RoleReported("n1", ZERO + 60 * SECOND, "follower", 6, None, "higher term"),
         became_leader(ZERO + 60_400 * MS, "n4", 7),
-        e.RoleTaken("n4", ZERO + 120 * SECOND, "follower", 7, None, "higher term"),
+        e.RoleReported("n4", ZERO + 120 * SECOND, "follower", 7, None, "higher term"),
         became_leader(ZERO + 121_370 * MS, "n3", 8),
     ]
     followers = {node: 1204 for node in names(voters) if node != "n3"}
@@ -196,13 +196,13 @@ def split_brain() -> ClusterView:
     events: list[e.Event] = [lab(12, 9), *up(12)]
     events += [
         became_leader(ZERO + 1 * SECOND, "n1", 6),
-        e.RoleTaken("n1", ZERO + 60 * SECOND, "follower", 6, None, "higher term"),
+        e.RoleReported("n1", ZERO + 60 * SECOND, "follower", 6, None, "higher term"),
         became_leader(ZERO + 60_400 * MS, "n4", 7),
         *cut(base, 17, SIDE_A, SIDE_B, until_us=now + 41 * SECOND),
-        e.VoteGiven("n7", base + 1_500 * MS, "n3", 8, True, False, "n4 leads: heard 80 ms ago, 2 ticks left"),
-        e.VoteGiven("n1", base + 1_788 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
-        e.VoteGiven("n2", base + 1_789 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
-        e.VoteGiven(
+        e.VoteReported("n7", base + 1_500 * MS, "n3", 8, True, False, "n4 leads: heard 80 ms ago, 2 ticks left"),
+        e.VoteReported("n1", base + 1_788 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
+        e.VoteReported("n2", base + 1_789 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
+        e.VoteReported(
             "n9",
             base + 2_100 * MS,
             "n4",
@@ -268,7 +268,7 @@ def no_leader() -> ClusterView:
     ]
     later = now + 2_400 * MS
     campaign = [
-        e.VoteGiven(
+        e.VoteReported(
             "n2",
             later - 900 * MS,
             "n1",
@@ -277,7 +277,7 @@ def no_leader() -> ClusterView:
             False,
             "my log is newer: it ends at 1204 (term 8), its at 1198 (term 8)",
         ),
-        e.VoteGiven("n1", later - 300 * MS, "n2", 9, True, True, "its log ends at 1204 (term 8), mine at 1198"),
+        e.VoteReported("n1", later - 300 * MS, "n2", 9, True, True, "its log ends at 1204 (term 8), mine at 1198"),
         state("n1", later, 5, role="follower", leader=None, election_in_us=120 * MS, commit=1198, last_index=1198),
         state("n2", later, 5, role="precandidate", leader=None, election_in_us=210 * MS),
         e.Heartbeat(later + 40 * MS, 100_000),

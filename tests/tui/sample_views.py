@@ -86,7 +86,7 @@ def opened(stage: ClusterSpec) -> e.LabOpened:
         fanout=3,
         started_wall_s=1.7e9,
         version="0.1.0",
-        mistakes=stage.mistakes,
+        injected_bugs=stage.mistakes,
     )
 
 
@@ -104,7 +104,7 @@ def fault(
         id=number,
         kind=kind,
         text=text,
-        asked=text,
+        requested_text=text,
         targets=targets,
         until_us=NOW + left_us if left_us else 0,
         by="you",
@@ -221,7 +221,7 @@ def build(stage: ClusterSpec) -> ClusterView:
     story: list[e.Event] = [opened(stage)]
     story += [e.ProcessChanged(ZERO, node, "up", 4_000 + number, 1, "started") for number, node in enumerate(nodes, 1)]
     first = stage.stale[0] if stage.stale else stage.leader or "n1"
-    began = e.RoleTaken(
+    began = e.RoleReported(
         first, ZERO + SECOND, "leader", stage.term - 1 if stage.stale else stage.term, first, "votes of n1 n2 n3"
     )
     story.append(began)
@@ -236,15 +236,17 @@ def build(stage: ClusterSpec) -> ClusterView:
     story += [e.ProcessChanged(NOW - 3 * SECOND, node, "down", 0, 1, "SIGKILL (crash #19)") for node in stage.dead]
     if stage.stale and stage.leader:
         story.append(
-            e.RoleTaken(stage.leader, NOW - 1_400 * MS, "leader", stage.term, stage.leader, "votes of n1 n2 n5")
+            e.RoleReported(stage.leader, NOW - 1_400 * MS, "leader", stage.term, stage.leader, "votes of n1 n2 n5")
         )
     if stage.lost_at_us:
         story.append(
-            e.RoleTaken(first, stage.lost_at_us, "follower", stage.term, None, "no majority answered for 300 ms")
+            e.RoleReported(first, stage.lost_at_us, "follower", stage.term, None, "no majority answered for 300 ms")
         )
     story += verdicts(stage, plan)
     story.append(e.OpsCounted(NOW - 100 * MS, 6_000, 5_950, 10, 40, 3_100, 9_800, stage.rate))
-    story += [e.LightChanged(NOW - 100 * MS, light, "ok", "", 900) for light in ("linearizable", "acked", *INVARIANTS)]
+    story += [
+        e.CheckStatusChanged(NOW - 100 * MS, light, "ok", "", 900) for light in ("linearizable", "acked", *INVARIANTS)
+    ]
     story.append(e.Heartbeat(NOW, 900_000))
     return replace(fold_all(EMPTY, story), series=series(stage))
 
@@ -254,7 +256,10 @@ def verdicts(stage: ClusterSpec, plan: FaultPlan) -> list[e.Event]:
     silent = _silent(stage, plan)
     pairs = [(o, s) for o in names(stage.count) for s in names(stage.count) if o != s and silent(o, s)]
     pairs = [(o, s) for o, s in pairs if o not in (*stage.dead, *stage.paused)]
-    return [e.Verdict(o, NOW - SECOND + at * MS, s, True, 81, "akka", 450 * MS) for at, (o, s) in enumerate(pairs[:40])]
+    return [
+        e.SuspicionChanged(o, NOW - SECOND + at * MS, s, True, 81, "akka", 450 * MS)
+        for at, (o, s) in enumerate(pairs[:40])
+    ]
 
 
 def series(stage: ClusterSpec, count: int = 120) -> tuple[Sample, ...]:
@@ -417,7 +422,7 @@ def gray_disk() -> ClusterView:
 def false_suspicion() -> ClusterView:
     """n1 has convicted n2, which is slow but alive."""
     view = build(ClusterSpec(slow={"n2": 400 * MS}, faults=(fault(20, "slow", "slow n2 400ms", ("n2",)),)))
-    verdict = e.Verdict("n1", NOW - 300 * MS, "n2", True, 84, "akka", 470 * MS)
+    verdict = e.SuspicionChanged("n1", NOW - 300 * MS, "n2", True, 84, "akka", 470 * MS)
     view = fold_all(view, [verdict])
     state = view.nodes["n1"].state
     assert state is not None
@@ -429,7 +434,8 @@ def false_suspicion() -> ClusterView:
 
 def violated_check() -> ClusterView:
     return fold_all(
-        healthy(), [e.LightChanged(NOW, "linearizable", "violated", "k3: c2 read 17 after c1 had written 18", 4_120)]
+        healthy(),
+        [e.CheckStatusChanged(NOW, "linearizable", "violated", "k3: c2 read 17 after c1 had written 18", 4_120)],
     )
 
 

@@ -51,19 +51,19 @@ def events() -> tuple[e.Event, ...]:
     recording.close()
     at_us = found[-1].at_us
     found[-1:-1] = [
-        e.NodeEnlisted(at_us, "n4"),
+        e.NodeAdded(at_us, "n4"),
         e.FreezeChanged(at_us, True),
         e.TelemetryLost("n1", at_us, 3),
-        e.NodeComplaint("n1", at_us, "what"),
+        e.NodeWarning("n1", at_us, "what"),
         e.DiskStalled("n1", at_us, 5_000),
-        e.SnapshotMade("n1", at_us, 5, 1, 3_000, 6, ""),
+        e.SnapshotSaved("n1", at_us, 5, 1, 3_000, 6, ""),
         e.ClockGap("n1", at_us, 99),
         e.LogTruncated("n1", at_us, 1, 2, 1),
         e.FaultBegan(at_us, 77, "pause", "pause n1", "pause n1", ("n1",), 0, "ada"),
         e.CommandDone(at_us, "ada", 1, "heal", False, "no"),
         e.LabKept(at_us),
         tuned(at_us, fanout=2),
-        e.LightChanged(at_us, "order", "violated", "so", 3),
+        e.CheckStatusChanged(at_us, "order", "violated", "so", 3),
     ]
     return tuple(found)
 
@@ -170,7 +170,7 @@ def mutate_fields(event: Record) -> Iterator[Record]:
             holder[at[-1]] = value
 
 
-DEFAULT_KINDS = ("LabOpened", "PlanChanged", "GroupChanged")
+DEFAULT_KINDS = ("LabOpened", "PlanChanged", "MembershipReported")
 KINDS = {type(event).__name__: place for place, event in enumerate(events())}
 
 

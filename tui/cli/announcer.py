@@ -36,7 +36,7 @@ def describe_command_results(batch: Iterable[Event], client_name: str) -> list[s
     """Describe the results of the commands that client `client_name` sent, and of other clients' `tune` commands."""
     lines = []
     for event in batch:
-        if isinstance(event, CommandDone) and event.seat == client_name:
+        if isinstance(event, CommandDone) and event.client_name == client_name:
             lines.append(_describe_result(event))
         elif isinstance(event, TuningChanged) and event.by != client_name:
             action = "changed" if event.cause == "tune" else "reverted"
@@ -58,7 +58,7 @@ def _describe_result(done: CommandDone) -> str:
 
 
 def _describe_fault_end(past: PastFault) -> str:
-    reason = display_end_reason(past.why)
+    reason = display_end_reason(past.reason)
     residue = f", {past.residue}" if past.residue else ""
     return f"Fault {past.fault.id} ended: {reason}{residue}."
 

@@ -227,7 +227,7 @@ def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...], tuning: tuple[
         raise UsageError(
             f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
         )
-    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, mistakes=bugs, tuning=tuning, turns=True)
+    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, injected_bugs=bugs, tuning=tuning, turns=True)
     check_spec(spec)
     return spec
 

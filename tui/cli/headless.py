@@ -206,8 +206,8 @@ class _HeadlessRun:
             return self.failed
         view = self.reporter.view
         exit = next((exit for exit in view.exits if exit.process == self._first_down), None)
-        has_error_message = exit is not None and exit.last_words and exit.by_itself and not exit.signal
-        reason = exit.last_words[-1] if exit is not None and has_error_message else view.nodes[self._first_down].why
+        has_error_message = exit is not None and exit.log_tail and exit.crashed and not exit.signal
+        reason = exit.log_tail[-1] if exit is not None and has_error_message else view.nodes[self._first_down].reason
         return f"{self._first_down} exited: {reason}"
 
     async def _resume_if_frozen(self) -> None:

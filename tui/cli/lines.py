@@ -195,7 +195,9 @@ class LineClient:
                     print_line(line)
                 self._print_announcements()
                 for done in (
-                    event for event in batch if isinstance(event, CommandDone) and event.seat == self._session.name
+                    event
+                    for event in batch
+                    if isinstance(event, CommandDone) and event.client_name == self._session.name
                 ):
                     self._record_response(ok=done.ok)
         except FaultlineError as error:

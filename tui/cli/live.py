@@ -210,7 +210,7 @@ def command(
         voters=voters or 0,
         seed=seed,
         profile=corrected_spelling(profile, PROFILES),
-        mistakes=tuple(corrected_spelling(name, bug_settings()) for name in bugs),
+        injected_bugs=tuple(corrected_spelling(name, bug_settings()) for name in bugs),
         keep=keep,
         record=record,
         turns=messages,

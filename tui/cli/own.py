@@ -203,7 +203,7 @@ def _build_spec(options: dict[str, Any]) -> LabSpec:
     spec = LabSpec(
         nodes=len(nodes),
         members=nodes,
-        founders=nodes,
+        initial_voters=nodes,
         seed=options["seed"],
         keep=options["keep"],
         record=options["record"],

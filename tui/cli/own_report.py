@@ -32,13 +32,13 @@ def derive_own_verdict(
         unknown = f"vacuous run: {traffic.result.vacuous}"
     elif traffic.result is not None:
         undecided = (check for check in view.checks.values() if check.state == "unknown")
-        unknown = next((f"{display_check(check.light)} is unknown: {check.evidence}" for check in undecided), "")
+        unknown = next((f"{display_check(check.check_name)} is unknown: {check.evidence}" for check in undecided), "")
     elif not is_interactive:
         unknown = "the run ended before the final checks"
     violated = [check for check in view.checks.values() if check.state == "violated"]
     verdict = derive_verdict(lines, violated=bool(violated), environment=environment, unknown=unknown)
     if violated and not verdict.reason:
-        return RunVerdict(verdict.code, f"{display_check(violated[0].light)} violated: {violated[0].evidence}")
+        return RunVerdict(verdict.code, f"{display_check(violated[0].check_name)} violated: {violated[0].evidence}")
     return verdict
 
 

@@ -38,8 +38,8 @@ def format_exit_summary(view: ClusterView) -> str:
     states = [check.state for check in view.checks.values()]
     if view.exits:
         more = f" (and {len(view.exits) - 1} more)" if len(view.exits) > 1 else ""
-        parts.append(f"{view.exits[0].process} exited: {view.exits[0].how}{more}")
-    violated = [display_check(check.light) for check in view.checks.values() if check.state == "violated"]
+        parts.append(f"{view.exits[0].process} exited: {view.exits[0].description}{more}")
+    violated = [display_check(check.check_name) for check in view.checks.values() if check.state == "violated"]
     if violated:
         parts.append(f"VIOLATED: {', '.join(violated)}")
     elif states:

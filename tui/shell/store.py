@@ -154,7 +154,9 @@ class Store:
             del self._pending_commands[next(iter(self._pending_commands))]
 
     def _is_own_command(self, event: CommandDone) -> bool:
-        return event.request in self._pending_commands and (not self.client_name or event.seat == self.client_name)
+        return event.request in self._pending_commands and (
+            not self.client_name or event.client_name == self.client_name
+        )
 
     def _build_response(self, event: CommandDone) -> CommandResponse:
         text = self._pending_commands.pop(event.request)

@@ -8,8 +8,8 @@ from __future__ import annotations
 from cluster.core.types import Role
 from cluster.telemetry.events import (
     AckedCounted,
-    AppliedMark,
     CommandDone,
+    DigestReported,
     Event,
     FaultBegan,
     FaultEnded,
@@ -20,14 +20,14 @@ from cluster.telemetry.events import (
     OpsCounted,
     PlanChanged,
     ProcessChanged,
-    RoleTaken,
+    RoleReported,
     RumourLearned,
 )
 
 # The events that a lab emits as the direct result of a key press.
 KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
 # Events that a healthy cluster emits constantly. Role changes, suspicions and violations have their own events.
-COUNTERS = (NodeState, AppliedMark, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
+COUNTERS = (NodeState, DigestReported, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
 
 
 def is_key_result(event: Event) -> bool:
@@ -41,4 +41,4 @@ def is_key_result(event: Event) -> bool:
 
 def is_new_leader(event: Event) -> bool:
     """Return whether `event` announces a new leader, which is urgent even without a recent key press."""
-    return isinstance(event, RoleTaken) and event.role == Role.LEADER
+    return isinstance(event, RoleReported) and event.role == Role.LEADER

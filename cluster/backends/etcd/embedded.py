@@ -42,12 +42,12 @@ from cluster.supervisor.profiles import build_lab_opened
 from cluster.telemetry.control import Hello, NodeSpec
 from cluster.telemetry.events import (
     Event,
-    FaultHeard,
+    FaultPlanApplied,
     NodeReady,
     NodeState,
     PlanChanged,
     ProcessChanged,
-    RoleTaken,
+    RoleReported,
 )
 from cluster.telemetry.roster import build_roster
 from cluster.workload.run_clock import to_run_time_us
@@ -228,15 +228,15 @@ class RaftGroup(Group):
     def _on_event(self, event: Event) -> None:
         """Write the events that incidents use to the node's trace, and wake the waiters."""
         match event:
-            case RoleTaken():
+            case RoleReported():
                 fields = {
                     "role": event.role,
                     "term": event.term,
                     "leader": self._process_of_node.get(event.leader or ""),
-                    "why": event.why,
+                    "why": event.reason,
                 }
                 self._trace_event(event, "raft.role", fields)
-            case FaultHeard():
+            case FaultPlanApplied():
                 self._plan_versions[event.node] = event.version
                 self._trace_event(event, "raft.plan", {"version": event.version})
             case NodeState():
@@ -250,7 +250,9 @@ class RaftGroup(Group):
         self._event_arrived = asyncio.Event()
         waiting.set()
 
-    def _trace_event(self, event: RoleTaken | FaultHeard | NodeState, kind: str, fields: dict[str, object]) -> None:
+    def _trace_event(
+        self, event: RoleReported | FaultPlanApplied | NodeState, kind: str, fields: dict[str, object]
+    ) -> None:
         """Trace an event, converting its timestamp from machine time to run time, which excludes freezes."""
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 

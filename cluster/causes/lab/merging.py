@@ -31,13 +31,13 @@ from cluster.core.raft.messages import AppendEntries, RaftMessage
 from cluster.core.raft.ready import MembershipChanged, Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import (
+    CheckStatusChanged,
     CommandDone,
     Event,
     FaultBegan,
     FaultEnded,
     FreezeChanged,
-    GroupChanged,
-    LightChanged,
+    MembershipReported,
     ProcessChanged,
     TelemetryLost,
 )
@@ -60,7 +60,15 @@ from cluster.telemetry.turns import (
 
 WireMessage = RaftMessage | GossipMessage
 _Report = Event | TurnReport | LossReport | GapCause
-_RECORDED: Final = (FaultBegan, FaultEnded, FreezeChanged, LightChanged, ProcessChanged, GroupChanged, TelemetryLost)
+_RECORDED: Final = (
+    FaultBegan,
+    FaultEnded,
+    FreezeChanged,
+    CheckStatusChanged,
+    ProcessChanged,
+    MembershipReported,
+    TelemetryLost,
+)
 
 
 class TraceMerger:
@@ -84,7 +92,9 @@ class TraceMerger:
         self._processes: dict[NodeId, str] = {}
         self._faults: set[int] = set()
         self._violated_checks: set[str] = set()
-        self._configurations: dict[NodeId, GroupChanged] = {}  # each leader's newest, which may be older than the trace
+        self._configurations: dict[
+            NodeId, MembershipReported
+        ] = {}  # each leader's newest, which may be older than the trace
         self._drops = 0  # how often reports were dropped
         self._drops_marked: dict[NodeId, int] = {}  # the value of `_drops` at each node's last batch
         self._stale: set[NodeId] = set()  # nodes whose state is unknown since a drop
@@ -133,13 +143,13 @@ class TraceMerger:
                 self._on_loss(item)
             elif isinstance(item, GapCause):
                 self._interrupt(node, item)
-            elif isinstance(item, GroupChanged):
+            elif isinstance(item, MembershipReported):
                 self._configurations[item.node] = item
             elif isinstance(item, TelemetryLost):
                 self._configurations.pop(item.node, None)
             elif isinstance(item, FreezeChanged):
                 self._on_freeze(item, at_us)
-            elif isinstance(item, FaultBegan | FaultEnded | LightChanged | ProcessChanged):
+            elif isinstance(item, FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged):
                 previous_state = self._processes.get(item.node, "") if isinstance(item, ProcessChanged) else ""
                 if self._is_new(item):
                     self._add_event(item, previous_state)
@@ -268,15 +278,15 @@ class TraceMerger:
             step, now = self._begin_step(report.at_us)
             self._add_record(LostMessage(sent.number, step, now, report.where, report.why, report.fault))
 
-    def _is_new(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged) -> bool:
+    def _is_new(self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged) -> bool:
         """Check whether an event belongs in the trace, and remember it.
 
         This filters out extensions of a fault, pauses caused by a freeze, and all check results except the first
         violation of each invariant.
         """
-        if isinstance(event, LightChanged):
-            known = event.state != "violated" or event.light in self._violated_checks
-            self._violated_checks |= {event.light} if event.state == "violated" else set()
+        if isinstance(event, CheckStatusChanged):
+            known = event.state != "violated" or event.check_name in self._violated_checks
+            self._violated_checks |= {event.check_name} if event.state == "violated" else set()
             return not known
         if isinstance(event, FaultBegan):
             known = event.id in self._faults
@@ -290,7 +300,9 @@ class TraceMerger:
         self._processes[event.node] = event.state
         return not known
 
-    def _add_event(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged, previous_state: str) -> None:
+    def _add_event(
+        self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous_state: str
+    ) -> None:
         step, now = self._begin_step(event.at_us)
         self._add_record(ExternalEvent(step, replace(event, at_us=now), previous_state))
         if isinstance(event, ProcessChanged) and event.state == "down":

@@ -20,7 +20,7 @@ from cluster.causes.patterns import Hit, Pattern, find_hits
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.causes.violations import RecordedViolation
 from cluster.core.types import Micros, NodeId, sorted_by_number
-from cluster.telemetry.events import Event, LabOpened, LightChanged, NodeEnlisted
+from cluster.telemetry.events import CheckStatusChanged, Event, LabOpened, NodeAdded
 from cluster.telemetry.turns import SentMessage
 
 STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
@@ -48,7 +48,7 @@ class RecordedRun:
         self._steps_max = steps_max
         self._missed = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
-        self.mistakes = opened.mistakes  # the names of the injected bugs
+        self.mistakes = opened.injected_bugs  # the names of the injected bugs
         self.over = over  # whether the run has ended
         self._trimmed_to_step = 0  # the trace has been discarded up to this step
         self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
@@ -72,10 +72,10 @@ class RecordedRun:
         self._merger.add_reports(node, body, missed)
 
     def add_event(self, event: Event) -> None:
-        if isinstance(event, NodeEnlisted):
+        if isinstance(event, NodeAdded):
             self.nodes = tuple(sorted_by_number({*self.nodes, event.node}))
-        elif isinstance(event, LightChanged) and event.state == "violated" and self.violation is None:
-            self.violation = RecordedViolation(event.light, event.evidence, event.at_us)
+        elif isinstance(event, CheckStatusChanged) and event.state == "violated" and self.violation is None:
+            self.violation = RecordedViolation(event.check_name, event.evidence, event.at_us)
         self._merger.add_event(event)
 
     def settle(self, until_us: Micros) -> None:

@@ -18,13 +18,20 @@ from cluster.causes.trace import RunTrace
 from cluster.core.raft.ready import Tick
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry import turns
-from cluster.telemetry.events import FaultBegan, FaultEnded, FreezeChanged, LightChanged, ProcessChanged, RoleTaken
+from cluster.telemetry.events import (
+    CheckStatusChanged,
+    FaultBegan,
+    FaultEnded,
+    FreezeChanged,
+    ProcessChanged,
+    RoleReported,
+)
 from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage, RoleInferred
 from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, TYPES_MAX, MessageRecord
 from cluster.telemetry.turns import ExternalEvent, FieldChange, LostMessage, SentMessage, Turn
 from cluster.text.plaintext import mask_controls
 
-LabEvent = FaultBegan | FaultEnded | FreezeChanged | LightChanged | ProcessChanged | RoleTaken
+LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
 SEND: Final = "(send)"  # the input kinds of turns that are not deliveries
 ROLE: Final = "(role)"
@@ -158,13 +165,13 @@ class TraceBuilder:
 
     def add_event(self, event: LabEvent) -> None:
         match event:
-            case ProcessChanged() | RoleTaken() if event.node not in self._nodes:
+            case ProcessChanged() | RoleReported() if event.node not in self._nodes:
                 return
             case ProcessChanged():
                 self._add_process_change(event)
-            case RoleTaken():
+            case RoleReported():
                 changed = self._role_changes(event.node, event.role, event.term)
-                self._add_turn(event.at_us, event.node, ROLE, RoleInferred(event.why), changed=changed)
+                self._add_turn(event.at_us, event.node, ROLE, RoleInferred(event.reason), changed=changed)
             case FaultBegan():
                 is_new = event.id not in self._faults
                 self._faults[event.id] = event
@@ -175,10 +182,12 @@ class TraceBuilder:
                 self._add_external(event)
             case FreezeChanged():
                 self._is_frozen = event.frozen
-            case LightChanged():
+            case CheckStatusChanged():
                 self._add_external(event)
 
-    def _add_external(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged, previous: str = "") -> None:
+    def _add_external(
+        self, event: FaultBegan | FaultEnded | CheckStatusChanged | ProcessChanged, previous: str = ""
+    ) -> None:
         step, at_us = self._next_step(event.at_us)
         self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous))
 

@@ -22,14 +22,14 @@ from cluster.causes.violations import RecordedViolation, list_violations
 from cluster.core.types import MS, Micros
 from cluster.telemetry import traffic
 from cluster.telemetry.events import (
+    CheckStatusChanged,
     Event,
     FaultBegan,
     FaultEnded,
     FreezeChanged,
     LabOpened,
-    LightChanged,
     ProcessChanged,
-    RoleTaken,
+    RoleReported,
 )
 from cluster.telemetry.traffic import MessageRecord
 
@@ -101,10 +101,10 @@ class ObservedRun:
                     self._builder.protocols.explainer.stderr.add(replace(line, at_us=line.at_us - self.opened.at_us))
             case traffic.RunChecked() if self.violation is not None:
                 self.violation = replace(self.violation, witness=event.witness)
-            case LightChanged(state="violated"):
-                self.violation = self.violation or RecordedViolation(event.light, event.evidence, event.at_us)
+            case CheckStatusChanged(state="violated"):
+                self.violation = self.violation or RecordedViolation(event.check_name, event.evidence, event.at_us)
                 self._queue.append(((event.at_us, _LAST, 0), event))
-            case RoleTaken():  # follows the messages from which it was inferred
+            case RoleReported():  # follows the messages from which it was inferred
                 self._queue.append(((event.at_us, _LAST, 0), event))
             case FaultBegan() | FaultEnded() | FreezeChanged() | ProcessChanged():
                 self._queue.append(((event.at_us, 0, 0), event))

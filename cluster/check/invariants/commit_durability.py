@@ -3,7 +3,7 @@
 A node overwrites entries when it truncates its log (`LogTruncated`). That is a violation in three cases:
 - The node has applied the entry, or has reported it as committed.
 - The node reported the entry as committed before its last restart.
-- Another node has applied the entry, as reported by an `AppliedMark` event.
+- Another node has applied the entry, as reported by a `DigestReported` event.
 
 The last two cases compare the entry's term as well as its index. A node may hold a deposed leader's entry at an index
 where the cluster committed a different one, and overwriting that entry is correct.
@@ -21,7 +21,7 @@ from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, f
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import (
-    AppliedMark,
+    DigestReported,
     FaultBegan,
     LabOpened,
     LogTruncated,
@@ -42,7 +42,7 @@ class CommitDurability(Monitor):
         super().__init__()
         self._states: dict[NodeId, NodeState] = {}
         self._states_before_restart: dict[NodeId, NodeState] = {}  # the last state of the previous process
-        self._applied: dict[NodeId, AppliedMark] = {}
+        self._applied: dict[NodeId, DigestReported] = {}
         self._terms: dict[int, int] = {}  # applied index -> its term
         self._indexes: list[int] = []  # the keys of `_terms`, sorted
         self._disks_at_start = CommittedAtStart()
@@ -50,7 +50,7 @@ class CommitDurability(Monitor):
     def handlers(self) -> Mapping[type, Handler]:
         return {
             NodeState: self._on_node_state,
-            AppliedMark: self._on_applied_mark,
+            DigestReported: self._on_applied_mark,
             LogTruncated: self._on_log_truncated,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
@@ -63,7 +63,7 @@ class CommitDurability(Monitor):
         if len(self._states) > NODES_KEPT_MAX:
             forget_oldest(self._states, NODES_KEPT_MAX)
 
-    def _on_applied_mark(self, event: AppliedMark) -> None:
+    def _on_applied_mark(self, event: DigestReported) -> None:
         if event.index > (self._applied[event.node].index if event.node in self._applied else -1):
             self._applied[event.node] = event
             forget_oldest(self._applied, NODES_KEPT_MAX)

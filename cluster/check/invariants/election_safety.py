@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId, Role
-from cluster.telemetry.events import NodeState, RoleTaken
+from cluster.telemetry.events import NodeState, RoleReported
 
 
 class ElectionSafety(Monitor):
@@ -19,11 +19,11 @@ class ElectionSafety(Monitor):
         self._leaders: dict[int, tuple[NodeId, Micros]] = {}  # term -> first leader, time
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {RoleTaken: self._on_role_reported, NodeState: self._on_role_reported}
+        return {RoleReported: self._on_role_reported, NodeState: self._on_role_reported}
 
-    def _on_role_reported(self, event: RoleTaken | NodeState) -> Violation | None:
+    def _on_role_reported(self, event: RoleReported | NodeState) -> Violation | None:
         if event.role != Role.LEADER:
-            return None  # `reads_only_leaders` does not filter `RoleTaken`
+            return None  # `reads_only_leaders` does not filter `RoleReported`
         known = self._leaders.get(event.term)
         if known is None:
             self.checked += 1

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId, Role
-from cluster.telemetry.events import LogTruncated, NodeReady, NodeState, RoleTaken
+from cluster.telemetry.events import LogTruncated, NodeReady, NodeState, RoleReported
 
 
 class LeaderAppendOnly(Monitor):
@@ -26,13 +26,13 @@ class LeaderAppendOnly(Monitor):
 
     def handlers(self) -> Mapping[type, Handler]:
         return {
-            RoleTaken: self._on_role_taken,
+            RoleReported: self._on_role_taken,
             NodeReady: self._on_node_ready,
             LogTruncated: self._on_log_truncated,
             NodeState: self._on_node_state,
         }
 
-    def _on_role_taken(self, event: RoleTaken) -> None:
+    def _on_role_taken(self, event: RoleReported) -> None:
         if event.role == Role.LEADER:
             self._leads[event.node] = (event.term, event.at_us)
             forget_oldest(self._leads, NODES_KEPT_MAX)

@@ -11,7 +11,7 @@ from cluster.check.invariants.gossip_sample import GossipSample
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Violation
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.events import TelemetryLost, Verdict
+from cluster.telemetry.events import SuspicionChanged, TelemetryLost
 from cluster.telemetry.gossip_invariants import MARKED_UP
 from cluster.telemetry.violations import ViolationDetail
 
@@ -27,13 +27,13 @@ class LiveNodesMarkedUp(Monitor):
         self._cleared_us: dict[tuple[NodeId, NodeId], Micros] = {}  # by (observer, subject)
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GossipSample: self._on_sample, Verdict: self._on_verdict}
+        return {GossipSample: self._on_sample, SuspicionChanged: self._on_verdict}
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
         """Skip the next comparison, because a verdict may have been lost."""
         self._previous.pop(lost.node, None)
 
-    def _on_verdict(self, verdict: Verdict) -> None:
+    def _on_verdict(self, verdict: SuspicionChanged) -> None:
         if not verdict.convicted:
             self._cleared_us[verdict.node, verdict.subject] = verdict.at_us
             forget_oldest(self._cleared_us, NODES_KEPT_MAX**2)

@@ -13,7 +13,7 @@ from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, f
 from cluster.check.violation import Observation, Violation
 from cluster.core.gossip.status import DetectorSettings
 from cluster.core.types import MS, NodeId
-from cluster.telemetry.events import ClockGap, FaultBegan, NodeReady, Verdict
+from cluster.telemetry.events import ClockGap, FaultBegan, NodeReady, SuspicionChanged
 from cluster.telemetry.gossip_invariants import LOCAL_PAUSE
 from cluster.telemetry.violations import ViolationDetail
 
@@ -39,7 +39,7 @@ class NoConvictionAfterLocalPause(Monitor):
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
             ClockGap: self._on_clock_gap,
-            Verdict: self._on_verdict,
+            SuspicionChanged: self._on_verdict,
         }
 
     def _on_sample(self, sample: GossipSample) -> None:
@@ -61,7 +61,7 @@ class NoConvictionAfterLocalPause(Monitor):
         forget_oldest(self._last_pause, NODES_KEPT_MAX)
         self.checked += pause.gap_us > settings.interval_us + settings.acceptable_pause_us
 
-    def _on_verdict(self, verdict: Verdict) -> Violation | None:
+    def _on_verdict(self, verdict: SuspicionChanged) -> Violation | None:
         node = verdict.node
         pause = self._last_pause.get(node)
         settings = self._settings.get(node)

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId, Role
-from cluster.telemetry.events import FaultBegan, NodeReady, NodeState, RoleTaken
+from cluster.telemetry.events import FaultBegan, NodeReady, NodeState, RoleReported
 
 
 class MonotonicTerm(Monitor):
@@ -26,7 +26,7 @@ class MonotonicTerm(Monitor):
     def handlers(self) -> Mapping[type, Handler]:
         return {
             NodeState: self._on_node_state,
-            RoleTaken: self._on_role_taken,
+            RoleReported: self._on_role_taken,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
         }
@@ -43,7 +43,7 @@ class MonotonicTerm(Monitor):
             return None
         return self._report_decrease(event.node, term, at_us, event.term, event.at_us)
 
-    def _on_role_taken(self, event: RoleTaken) -> None:
+    def _on_role_taken(self, event: RoleReported) -> None:
         if event.role == Role.LEADER and event.term > self._highest_term_led.get(event.node, (0, 0))[0]:
             self._highest_term_led[event.node] = (event.term, event.at_us)
             forget_oldest(self._highest_term_led, NODES_KEPT_MAX)

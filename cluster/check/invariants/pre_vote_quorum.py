@@ -18,7 +18,14 @@ from cluster.check.invariants.monitor import TERMS_MAX, Handler, Monitor, forget
 from cluster.check.violation import Observation, Violation
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import SECOND, Micros, NodeId, Role
-from cluster.telemetry.events import GroupChanged, LabOpened, NodeState, ProcessChanged, RoleTaken, VoteGiven
+from cluster.telemetry.events import (
+    LabOpened,
+    MembershipReported,
+    NodeState,
+    ProcessChanged,
+    RoleReported,
+    VoteReported,
+)
 
 # A killed process may lose its reports from this long before its death.
 UNREPORTED_US: Micros = SECOND
@@ -35,7 +42,7 @@ class PreVoteQuorum(Monitor):
         self._voters: dict[NodeId, None] = {}  # every node that has ever been a voter
         # (candidate, term) -> voter -> time of its pre-vote
         self._pre_votes_granted: dict[tuple[NodeId, int], dict[NodeId, Micros]] = {}
-        self._unchecked_elections: deque[RoleTaken] = deque(maxlen=TERMS_MAX)
+        self._unchecked_elections: deque[RoleReported] = deque(maxlen=TERMS_MAX)
         self._reported_up_to: dict[NodeId, Micros] = {}  # all of the node's reports up to this time have arrived
         self._process_ended_at: dict[NodeId, Micros] = {}  # time of the node's last exit
         self._down: set[NodeId] = set()
@@ -43,9 +50,9 @@ class PreVoteQuorum(Monitor):
     def handlers(self) -> Mapping[type, Handler]:
         return {
             LabOpened: self._on_lab_opened,
-            GroupChanged: self._on_group_changed,
-            VoteGiven: self._on_vote_given,
-            RoleTaken: self._on_role_taken,
+            MembershipReported: self._on_group_changed,
+            VoteReported: self._on_vote_given,
+            RoleReported: self._on_role_taken,
             NodeState: self._on_node_state,
             ProcessChanged: self._on_process_changed,
         }
@@ -54,19 +61,19 @@ class PreVoteQuorum(Monitor):
         self._quorum = event.quorum
         self._voters = dict.fromkeys(event.voters)
 
-    def _on_group_changed(self, event: GroupChanged) -> None:
+    def _on_group_changed(self, event: MembershipReported) -> None:
         """Keep the smallest quorum so far, because a candidate may still use an earlier configuration."""
         halves = [half for half in event.membership.halves if half]
         self._quorum = min([self._quorum, *(len(half) // 2 + 1 for half in halves)])
         self._voters |= dict.fromkeys(voter for half in halves for voter in half)
 
-    def _on_vote_given(self, event: VoteGiven) -> None:
+    def _on_vote_given(self, event: VoteReported) -> None:
         if event.pre and event.granted:
             # Keep the first grant: a duplicated request gets a second response.
             self._pre_votes_granted.setdefault((event.candidate, event.term), {}).setdefault(event.node, event.at_us)
             forget_oldest(self._pre_votes_granted, TERMS_MAX)
 
-    def _on_role_taken(self, event: RoleTaken) -> None:
+    def _on_role_taken(self, event: RoleReported) -> None:
         # A leadership transfer skips the pre-vote (dissertation §3.10).
         is_transfer = event.cause is not None and event.cause.code is RoleEvent.HANDED_OVER
         if event.role == Role.CANDIDATE and self._quorum and not is_transfer:
@@ -87,7 +94,7 @@ class PreVoteQuorum(Monitor):
                 violation = self._check_pre_votes(election, event.at_us)
         return violation
 
-    def _check_pre_votes(self, election: RoleTaken, now: Micros) -> Violation | None:
+    def _check_pre_votes(self, election: RoleReported, now: Micros) -> Violation | None:
         """Check one election if its result no longer depends on outstanding reports."""
         grants = self._pre_votes_granted.get((election.node, election.term), {})
         voters = [voter for voter, at_us in grants.items() if at_us <= election.at_us and voter != election.node]
@@ -120,5 +127,7 @@ class PreVoteQuorum(Monitor):
                 Observation(voter, grants[voter], f"grants a pre-vote to {election.node} in term {election.term}")
                 for voter in voters
             ),
-            Observation(election.node, election.at_us, f"starts an election in term {election.term}: {election.why}"),
+            Observation(
+                election.node, election.at_us, f"starts an election in term {election.term}: {election.reason}"
+            ),
         )

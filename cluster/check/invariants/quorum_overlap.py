@@ -12,7 +12,7 @@ from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, f
 from cluster.check.violation import Observation, Violation
 from cluster.core.raft.membership import Membership
 from cluster.core.types import NodeId
-from cluster.telemetry.events import GroupChanged
+from cluster.telemetry.events import MembershipReported
 
 
 class QuorumOverlap(Monitor):
@@ -20,12 +20,12 @@ class QuorumOverlap(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._groups: dict[NodeId, GroupChanged] = {}  # leader -> the newest configuration of its log
+        self._groups: dict[NodeId, MembershipReported] = {}  # leader -> the newest configuration of its log
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {GroupChanged: self._on_group_changed}
+        return {MembershipReported: self._on_group_changed}
 
-    def _on_group_changed(self, event: GroupChanged) -> Violation | None:
+    def _on_group_changed(self, event: MembershipReported) -> Violation | None:
         self.checked += 1
         previous = self._groups.get(event.node)
         self._groups[event.node] = event
@@ -38,7 +38,7 @@ class QuorumOverlap(Monitor):
             return self._violation_of_overlap(event, previous, "before the previous change is committed")
         return None
 
-    def _violation_of_overlap(self, event: GroupChanged, previous: GroupChanged, why: str) -> Violation:
+    def _violation_of_overlap(self, event: MembershipReported, previous: MembershipReported, why: str) -> Violation:
         return self._violated(
             event.at_us,
             f"{event.node} changes membership from “{previous.membership}” to “{event.membership}”, {why}",

@@ -1,8 +1,8 @@
 """State-machine safety (Raft §5.4.3): all nodes apply the same entries up to any index.
 
-Every node reports an `AppliedMark` at fixed index intervals (`cluster.core.kv.store.MARK_EVERY`). A mark holds the term
-of the entry at that index, and a *digest*: a checksum of all entries applied up to it. All marks for one index must
-have the same term and the same digest.
+Every node reports `DigestReported` at fixed index intervals (`cluster.core.kv.store.MARK_EVERY`). Such a *mark* holds
+the term of the entry at that index, and a *digest*: a checksum of all entries applied up to it. All marks for one index
+must have the same term and the same digest.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Mapping
 
 from cluster.check.invariants.monitor import Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
-from cluster.telemetry.events import AppliedMark
+from cluster.telemetry.events import DigestReported
 
 MARKS_MAX = 16_384
 
@@ -21,12 +21,12 @@ class StateMachineSafety(Monitor):
 
     def __init__(self) -> None:
         super().__init__()
-        self._marks: dict[int, AppliedMark] = {}
+        self._marks: dict[int, DigestReported] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
-        return {AppliedMark: self._on_applied_mark}
+        return {DigestReported: self._on_applied_mark}
 
-    def _on_applied_mark(self, event: AppliedMark) -> Violation | None:
+    def _on_applied_mark(self, event: DigestReported) -> Violation | None:
         self.checked += 1
         first_mark = self._marks.setdefault(event.index, event)
         if len(self._marks) > MARKS_MAX:

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
 from cluster.check.violation import Observation, Violation
 from cluster.core.types import Micros, NodeId, Role
-from cluster.telemetry.events import FaultBegan, NodeReady, NodeState, RoleTaken, VoteGiven
+from cluster.telemetry.events import FaultBegan, NodeReady, NodeState, RoleReported, VoteReported
 
 VOTES_KEPT_MAX = 64  # terms per node
 
@@ -36,19 +36,19 @@ class VoteOnce(Monitor):
 
     def handlers(self) -> Mapping[type, Handler]:
         return {
-            VoteGiven: self._on_vote_given,
-            RoleTaken: self._on_role_taken,
+            VoteReported: self._on_vote_given,
+            RoleReported: self._on_role_taken,
             NodeState: self._on_node_state,
             NodeReady: self._on_node_ready,
             FaultBegan: self._on_fault_began,
         }
 
-    def _on_vote_given(self, event: VoteGiven) -> Violation | None:
+    def _on_vote_given(self, event: VoteReported) -> Violation | None:
         if event.pre or not event.granted:
             return None
         return self._check_vote(event.node, event.term, event.candidate, event.at_us)
 
-    def _on_role_taken(self, event: RoleTaken) -> Violation | None:
+    def _on_role_taken(self, event: RoleReported) -> Violation | None:
         if event.role != Role.CANDIDATE:
             return None
         return self._check_vote(event.node, event.term, event.node, event.at_us)

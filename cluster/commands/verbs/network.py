@@ -74,7 +74,7 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
     def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return tuple(node for side in self.sides for node in side)
 
-    def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
+    def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
         if self.one_way:
             return _links_between(self.sides[0], self.sides[1])
         return tuple(
@@ -110,7 +110,7 @@ class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
     def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return roster.nodes
 
-    def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
+    def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
         return blocked_links_of_shape(
             self.shape, roster.voters, tuple(node for node in roster.nodes if node not in roster.voters)
         )
@@ -128,7 +128,7 @@ class Isolate(NodeCommand, frozen=True, kw_only=True):
     def canonical(self) -> str:
         return f"isolate {self.targets_text}{duration_suffix(self.for_us)}"
 
-    def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
+    def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
         return _links_touching(self.targets, roster.nodes)
 
     @property
@@ -156,7 +156,7 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
     def affected_nodes(self, roster: Roster) -> tuple[NodeId, ...]:
         return tuple(dict.fromkeys((*self.links.source, *self.links.target)))
 
-    def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
+    def affected_links(self, roster: Roster) -> tuple[Pair, ...]:
         links = self.links
         if links.target:
             return _links_between(links.source, links.target)

@@ -21,7 +21,7 @@ from cluster.supervisor.checkers import LiveCheckers, Publish
 from cluster.supervisor.own.final_result import FinalResult
 from cluster.supervisor.own.history_checks import create_history_check
 from cluster.telemetry.control import NOT_SWAPPED, History, HistoryLine, OwnSpec
-from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeComplaint, RoleTaken
+from cluster.telemetry.events import Event, FaultBegan, FaultEnded, LabOpened, NodeWarning, RoleReported
 from cluster.telemetry.script.results import repetition_client_name
 from cluster.telemetry.traffic import RunChecked, TrafficCounted
 from cluster.telemetry.view import LINE_CHARS_MAX
@@ -93,7 +93,7 @@ class OwnCheckers(LiveCheckers):
                 if not self._active_faults:
                     self._healthy_timeouts += event.timeouts - self._traffic.timeouts
                 self._traffic = event
-            case RoleTaken(role="leader") if event.term:
+            case RoleReported(role="leader") if event.term:
                 self._terms_seen += 1
             case FaultBegan():
                 self._active_faults[event.id] = event
@@ -109,7 +109,7 @@ class OwnCheckers(LiveCheckers):
         """Log a node's misbehavior, and fail the matching check if it is a violation."""
         suppressed = f" (and {problem.suppressed} similar)" if problem.suppressed else ""
         text = problem.text.removeprefix(f"{problem.node}: ")
-        self._publish(NodeComplaint(problem.node, now_us(), text + suppressed))
+        self._publish(NodeWarning(problem.node, now_us(), text + suppressed))
         if problem.severity is Severity.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
         elif problem.severity in (Severity.VIOLATION, Severity.TWO_LEADERS):

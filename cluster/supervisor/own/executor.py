@@ -13,7 +13,7 @@ from cluster.core.errors import UsageError
 from cluster.maelstrom.control import AwaitQuiescence, Response, RunCommand
 from cluster.supervisor.executor import CommandAnswer, CommandExecutor
 from cluster.supervisor.own.lab import OwnLab
-from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, Needless
+from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, CommandOutcome, CommandResult
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING, Intervened
 
@@ -58,7 +58,7 @@ class OwnExecutor(CommandExecutor):
         if phase not in (FINISHING, FINISHED):
             raise UsageError("the nodes are not initialized yet: wait until all have acknowledged init")
         if isinstance(command, own.Finish):
-            raise Needless("the run has already finished")
+            raise AlreadySatisfied("the run has already finished")
         raise UsageError("the run has finished: use 'get' or 'send' to inspect the nodes, or start a new run")
 
     def _check_client_operation(self, command: model.Put | model.Get) -> None:

@@ -204,7 +204,7 @@ class OwnLab(Lab):
                     self.router.send(control.SetPaused(paused))
             case e.UnexpectedExit():
                 self._handle_exit(event)
-            case e.LightChanged(state="violated") if self.options.nemesis:
+            case e.CheckStatusChanged(state="violated") if self.options.nemesis:
                 self.finish()
 
     def handle_process_report(self, report: Report) -> None:
@@ -221,8 +221,8 @@ class OwnLab(Lab):
         name = exit.process
         status = f"was killed by {exit.signal}" if exit.signal else f"exited with status {exit.exit_code}"
         if exit.exit_code is None and not exit.signal:
-            status = f"was {exit.how}"
-        cause = f": {find_error(self._read_last_stderr(exit))}" if exit.last_words and exit.by_itself else ""
+            status = f"was {exit.description}"
+        cause = f": {find_error(self._read_last_stderr(exit))}" if exit.log_tail and exit.crashed else ""
         log = f"(see {self.members.log_dir / name}.log)"
         if name == ROUTER:
             self._fail(f"the router {status}{cause}")
@@ -230,7 +230,7 @@ class OwnLab(Lab):
             return  # nodes exit when their stdin closes, and the router's exit is reported next
         elif self.phase == traffic.STARTING:
             self._fail(f"{name} {status} during init{cause} {log}")
-        elif exit.by_itself or not exit.signal:  # a signal from outside is just another fault
+        elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
             text = f"{name} {status}{cause} {log}"
             self.checkers.report_problem(control.Problem(name, control.Severity.VIOLATION, text))
 
@@ -240,7 +240,7 @@ class OwnLab(Lab):
         reported = self.event_hub.view.traffic.stderr.get(exit.process, ())
         lines = [line.text for line in reported if line.at_us >= started_us]
         # Reported lines are rate-limited, so the end of the log may be missing from them.
-        return lines if any(line.startswith(exit.last_words[-1]) for line in lines[-3:]) else list(exit.last_words)
+        return lines if any(line.startswith(exit.log_tail[-1]) for line in lines[-3:]) else list(exit.log_tail)
 
     def _handle_router_report(self, report: control.FromRouter) -> None:
         match report:

@@ -1,6 +1,6 @@
 """Checks the preconditions of lab commands such as `restart` and `heal`, for the supervisor and the simulator.
 
-The functions raise `UsageError` to reject a command, and `Needless` if its goal already holds, which is not a failure.
+The functions raise `UsageError` to reject a command, and `AlreadySatisfied` (a success) if its goal already holds.
 For example, if no node is down, `restart all` is needless, but `restart n3` is rejected: n3 is probably the wrong node.
 
 `requested` is the command as typed, and `resolved` the same command with node names in place of roles.
@@ -14,7 +14,7 @@ from cluster.commands import model
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.telemetry.command_outcome import Needless
+from cluster.telemetry.command_outcome import AlreadySatisfied
 from cluster.telemetry.script.leader_request import future_voters
 from cluster.telemetry.view import ClusterView
 
@@ -37,7 +37,7 @@ def select_restart_targets(
     if targets:
         return targets
     if _GROUPS.issuperset(requested.targets):
-        raise Needless("no node is down")
+        raise AlreadySatisfied("no node is down")
     raise UsageError(f"{_with_verb(resolved.targets)} not down: use 'crash' first, or use 'resume' for a paused node")
 
 
@@ -49,18 +49,18 @@ def select_resume_targets(
     if targets:
         return targets
     if _GROUPS.issuperset(requested.targets):
-        raise Needless("no node is paused")
+        raise AlreadySatisfied("no node is paused")
     raise UsageError(f"{_with_verb(resolved.targets)} not paused")
 
 
 def check_heal(requested: model.Heal, resolved: model.Heal, matching_faults: Sized) -> None:
-    """Raise `Needless` or `UsageError` if the `heal` matches no active fault."""
+    """Raise `AlreadySatisfied` or `UsageError` if the `heal` matches no active fault."""
     if len(matching_faults):
         return
     if not requested.targets:
-        raise Needless("no active faults")
+        raise AlreadySatisfied("no active faults")
     if _GROUPS.issuperset(requested.targets):
-        raise Needless("no fault affects these nodes")
+        raise AlreadySatisfied("no fault affects these nodes")
     raise UsageError(f"no fault affects {', '.join(resolved.targets)}")
 
 
@@ -72,12 +72,12 @@ def check_wipe(wipe: model.Wipe, with_process: Container[NodeId]) -> None:
 
 
 def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
-    """Raise `Needless` if the target is the leader, or `UsageError` unless it is a single voter."""
+    """Raise `AlreadySatisfied` if the target is the leader, or `UsageError` unless it is a single voter."""
     if len(transfer.targets) != 1:
         raise UsageError(f"'transfer' takes one node, got {len(transfer.targets)}")
     target = transfer.targets[0]
     if roster.leader == target:
-        raise Needless(f"{target} is already the leader")
+        raise AlreadySatisfied(f"{target} is already the leader")
     if target not in roster.voters:
         raise UsageError(f"{target} is not a voter and cannot become leader")
 

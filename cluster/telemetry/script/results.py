@@ -146,10 +146,10 @@ class ScriptTracker:
 
     def record_response(self, done: CommandDone) -> bool:
         """Record the response if it belongs to a script line, and return whether it does."""
-        if done.seat in self._repetitions:
-            self.results.add(self._repetitions[done.seat], done.result)
+        if done.client_name in self._repetitions:
+            self.results.add(self._repetitions[done.client_name], done.result)
             return True
-        if done.seat != self.client_name or done.request not in self._pending:
+        if done.client_name != self.client_name or done.request not in self._pending:
             return False
         index = self._pending.pop(done.request)
         if isinstance(self.lines[index].command, model.Every) and done.fault:

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
-from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, START, LostMessage, Turn
 
 START_US: Micros = 5_000_000
@@ -28,11 +28,11 @@ def reports(trace: RunTrace, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId
         yield report.sender, encode_turn_reports([report])
 
 
-def note_of(turn: Turn, trace: RunTrace) -> Note:
+def note_of(turn: Turn, trace: RunTrace) -> RawTurn:
     fields = tuple(trace.value(turn.node, field, turn.step) for field in FIELDS) if turn.changed else ()
     sent = [(sent.receiver, sent.message) for sent in turn.sent]
     taken = START if turn.input_kind == START else turn.input
-    return turn_note(START_US + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
+    return capture_turn(START_US + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
 
 
 def _loss(lost: LostMessage, trace: RunTrace) -> LossReport:

@@ -14,7 +14,7 @@ from cluster.causes.mermaid import export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.turns import ExternalEvent
 from cluster.text.escaping import escape_line
 from tests.cluster.causes.runs import traced_run
@@ -31,7 +31,7 @@ def story_with(text):
     trace = RunTrace(PROTOCOLS)
     for turn in TURNS:
         trace.add(turn)
-    trace.add(ExternalEvent(LAST, LightChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))
+    trace.add(ExternalEvent(LAST, CheckStatusChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))
     return trace
 
 

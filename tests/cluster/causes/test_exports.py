@@ -18,7 +18,7 @@ from cluster.causes.mermaid import CHARACTERS_MAX, export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
 from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
-from cluster.telemetry.events import LightChanged, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, ProcessChanged
 from cluster.telemetry.turns import GOSSIP, ExternalEvent
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 
@@ -192,7 +192,9 @@ def test_violation_is_marked_and_simultaneous_losses_are_merged() -> None:
         trace.add(turn)
     at_us = trace.turns[-1].at_us
     trace.add(
-        ExternalEvent(trace.last_step, LightChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1))
+        ExternalEvent(
+            trace.last_step, CheckStatusChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1)
+        )
     )
     (mark,) = (
         event
@@ -218,7 +220,7 @@ def test_mermaid_counts_omitted_messages_and_escapes_tags() -> None:
         if 700 <= turn.step <= 760 and turn.input_kind in ("Heartbeat", "HeartbeatResponse", "Gossip")
     ]
     assert counted == len(left_out) > 0
-    started = ProcessChanged(at_us=0, node="n1", state="down", pid=0, epoch=0, why="exited <early>; #3")
+    started = ProcessChanged(at_us=0, node="n1", state="down", pid=0, epoch=0, reason="exited <early>; #3")
     trace = RunTrace(PROTOCOLS)
     trace.add(msgspec.structs.replace(TRACE.turns[0], step=0))
     trace.add(ExternalEvent(0, started))

@@ -23,7 +23,7 @@ from cluster.core.raft.ready import Tick
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import LabOpened
-from cluster.telemetry.turn_reports import decode_turn_reports, encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import capture_turn, decode_turn_reports, encode_turn_reports
 from tests.cluster.causes import live_reports
 from tui.cli.repro_files import load_repro
 
@@ -224,6 +224,6 @@ def old_recording():
 
 
 def test_report_with_an_unknown_detector_is_rejected():
-    note = turn_note(1, 1, Tick(), (), reports=[VerdictChanged("n2", True, 8.0, "oracle", 5)])
+    note = capture_turn(1, 1, Tick(), (), reports=[VerdictChanged("n2", True, 8.0, "oracle", 5)])
     with pytest.raises(ProtocolError):
         decode_turn_reports(encode_turn_reports([note]))

@@ -19,7 +19,7 @@ from cluster.core.raft.messages import TimeoutNow
 from cluster.core.raft.ready import Tick
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FreezeChanged, ProcessChanged
-from cluster.telemetry.turn_reports import LossReport, Note, decode_turn_reports, encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import LossReport, RawTurn, capture_turn, decode_turn_reports, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, RECORD, GapCause, Turn
 from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
@@ -73,7 +73,7 @@ class Harness:
         self.trace = RunTrace(PROTOCOLS)
         self.merger = TraceMerger(self.trace.add, START_US)
 
-    def report(self, node: NodeId, *notes: Note | LossReport) -> None:
+    def report(self, node: NodeId, *notes: RawTurn | LossReport) -> None:
         self.merger.add_reports(node, encode_turn_reports(notes))
 
     def settle(self) -> RunTrace:
@@ -81,8 +81,8 @@ class Harness:
         return self.trace
 
 
-def _send_note(at_us: Micros, to: NodeId) -> Note:
-    return turn_note(START_US + at_us, 0, Tick(), (), [(to, TimeoutNow(1))])
+def _send_note(at_us: Micros, to: NodeId) -> RawTurn:
+    return capture_turn(START_US + at_us, 0, Tick(), (), [(to, TimeoutNow(1))])
 
 
 @pytest.mark.parametrize("begins", [1, 3])
@@ -121,7 +121,7 @@ def test_pause_injected_during_a_freeze_pauses_its_target():
 
 def test_turn_from_before_tracing_is_reported_as_a_gap() -> None:
     told = Harness()
-    told.report("n1", turn_note(START_US + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))
+    told.report("n1", capture_turn(START_US + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))
     (turn,) = told.settle().turns
     assert turn.input_kind == RECORD
     assert why_turn(told.trace, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)

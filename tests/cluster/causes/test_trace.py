@@ -117,7 +117,7 @@ def test_trace_has_the_standard_message_and_input_kinds() -> None:
 
 def test_resumed_node_receives_its_queued_messages_in_one_step() -> None:
     trace, _ = traced_run(PAUSED)
-    (woken,) = (h.step for h in trace.events if getattr(h.event, "why", "") == "SIGCONT")
+    (woken,) = (h.step for h in trace.events if getattr(h.event, "reason", "") == "SIGCONT")
     turns = trace.turns_at(woken)
     letters = [trace.message(turn.trigger) for turn in turns if turn.sender]
     assert len(letters) > 3

@@ -15,7 +15,7 @@ from cluster.core.raft.ready import MembershipChanged
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CommandDone, ProcessChanged
 from cluster.telemetry.replica_events import to_telemetry_event
-from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, RECORD, START, GapCause
 from tests.cluster.causes.live_reports import START_US, events, note_of
 from tests.cluster.causes.runs import election_wins, traced_run
@@ -50,7 +50,7 @@ class Recording:
         for node in CALM.members:
             fields = tuple(self.real.value(node, field, step) for field in FIELDS)
             self.run.add_reports(
-                node, encode_turn_reports([turn_note(self.at_us(step), self.at_us(step) - START_US, RECORD, fields)])
+                node, encode_turn_reports([capture_turn(self.at_us(step), self.at_us(step) - START_US, RECORD, fields)])
             )
 
     def report(self, after, until, missed=0):
@@ -113,7 +113,7 @@ def test_start_from_an_earlier_data_directory_is_a_gap():
         "first_index": 41,
     }
     recording.run.add_reports(
-        "n1", encode_turn_reports([turn_note(START_US + 5, 5, START, tuple(map(state.get, FIELDS)))])
+        "n1", encode_turn_reports([capture_turn(START_US + 5, 5, START, tuple(map(state.get, FIELDS)))])
     )
     learned, *_, gap = recording.ask("why commit 30 of n1")
     assert (learned.source, learned.term, gap.cause) == (raft_claims.EntrySource.DISK, 0, GapCause.BEFORE_TRACE)

@@ -11,7 +11,7 @@ from cluster.causes.patterns import Pattern, find_hits
 from cluster.causes.raft.observations import requests_of
 from cluster.causes.violations import list_violations
 from cluster.core.kv.ops import InSession, Put
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.violations import ViolationDetail
 from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
@@ -34,12 +34,14 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
         and turn.at_us < SEEN_US
     ]
     old = election_wins(trace)[0].node
-    run = RecordedRun(replace(opened(START_US, nodes=PARTITIONED.members), mistakes=("check_quorum",)), over=True)
-    heard = LightChanged(START_US + SEEN_US, "leaders are heard", "violated", "any text", 1, ViolationDetail((old,)))
+    run = RecordedRun(replace(opened(START_US, nodes=PARTITIONED.members), injected_bugs=("check_quorum",)), over=True)
+    heard = CheckStatusChanged(
+        START_US + SEEN_US, "leaders are heard", "violated", "any text", 1, ViolationDetail((old,))
+    )
     fresh = replace(
         heard,
         at_us=heard.at_us + 1,
-        light="reads are fresh",
+        check_name="reads are fresh",
         detail=ViolationDetail((old,), writes[-1].key, (writes[-1].value,)),
     )
     for event in [
@@ -63,7 +65,7 @@ def _told(answer: Answer) -> str:
 def test_each_violation_can_be_visited_and_explained() -> None:
     reader, key, value = _reader()
     laws = list_violations(reader.run.trace)
-    assert [law.light for _, law in laws] == ["leaders are heard", "reads are fresh"]
+    assert [law.check_name for _, law in laws] == ["leaders are heard", "reads are fresh"]
     assert reader.answer("to violation").step == laws[0][0]
     assert reader.answer("why violation").reasons[0].claim.invariant == "leaders are heard"
     assert reader.answer("to violation").step == laws[1][0]

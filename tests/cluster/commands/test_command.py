@@ -69,7 +69,7 @@ def test_unresolvable_command_is_rejected(asked: str, answer: str) -> None:
 
 def _arrows(asked: str, roster: Roster = FIVE) -> str:
     return " ".join(
-        f"{source[1:]}>{target[1:]}" for source, target in parse(asked).resolved(roster).links_touched(roster)
+        f"{source[1:]}>{target[1:]}" for source, target in parse(asked).resolved(roster).affected_links(roster)
     )
 
 
@@ -134,8 +134,8 @@ def test_shapes_need_enough_voters() -> None:
 
 def test_fifty_nodes() -> None:
     cut = parse("cut leader | rest").resolved(FIFTY)
-    assert len(cut.links_touched(FIFTY)) == 2 * 49
-    assert len(parse("isolate all").resolved(FIFTY).links_touched(FIFTY)) == 50 * 49
+    assert len(cut.affected_links(FIFTY)) == 2 * 49
+    assert len(parse("isolate all").resolved(FIFTY).affected_links(FIFTY)) == 50 * 49
     assert cut.affected_nodes(FIFTY)[0] == "n3"
 
 
@@ -151,7 +151,7 @@ def test_resolved_command_is_independent_of_the_roster(kind: type, data: st.Data
     later = Roster(nodes=FIFTY.nodes, voters=FIFTY.voters, leader=None, down=FIFTY.nodes)
     assert once.resolved(later) == once
     assert set(once.affected_nodes(later)) <= set(FIFTY.nodes)
-    assert all(source != target for source, target in once.links_touched(later))
+    assert all(source != target for source, target in once.affected_links(later))
 
 
 def test_only_total_loss_counts_as_a_partition() -> None:

@@ -11,7 +11,7 @@ from cluster.maelstrom.control import Severity
 from cluster.maelstrom.leader import SILENCE_US
 from cluster.maelstrom.nemesis import Nemesis
 from cluster.maelstrom.topology import TOPOLOGIES, build_topology
-from cluster.telemetry.events import RoleTaken
+from cluster.telemetry.events import RoleReported
 from tests.cluster.maelstrom.harness import Harness
 
 NODES = [f"n{number}" for number in range(5)]
@@ -24,7 +24,7 @@ def broadcast(lab, node, body):
 
 
 def roles(lab):
-    return [(event.node, event.role, event.term) for event in lab.of_type(RoleTaken)]
+    return [(event.node, event.role, event.term) for event in lab.of_type(RoleReported)]
 
 
 @pytest.mark.parametrize(("kind", "field"), [("append_entries", "term"), ("AppendEntries", "Term")])

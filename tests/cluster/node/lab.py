@@ -19,7 +19,7 @@ from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node.node import Node
 from cluster.telemetry.control import Batch, Hello, NodeOrder, NodeSpec, SetPlan
-from cluster.telemetry.events import NodeState, RoleTaken
+from cluster.telemetry.events import NodeState, RoleReported
 
 SECRET = b"a secret of this run"
 PATIENCE_S = 60.0  # reached only if the awaited event never occurs
@@ -108,7 +108,7 @@ class Supervisor:
                 seen = len(self.events)
                 await asyncio.shield(self._news)
 
-    async def leader(self, nodes: list[NodeId], since: int = 0) -> RoleTaken:
+    async def leader(self, nodes: list[NodeId], since: int = 0) -> RoleReported:
         """Wait for the first leader role event from one of `nodes`, searching from event number `since`."""
         return await self.wait_for_event("role", lambda e: e.role == "leader" and e.node in nodes, since)
 

@@ -22,7 +22,7 @@ from cluster.node import driver as driver_module
 from cluster.node.driver import Driver
 from cluster.node.fault_shim import FaultShim
 from cluster.node.warning_log import WarningLog
-from cluster.telemetry.events import ClockGap, FaultHeard, RoleTaken
+from cluster.telemetry.events import ClockGap, FaultPlanApplied, RoleReported
 
 START: Micros = 1_000 * SECOND
 NEVER: Micros = 1 << 62
@@ -221,7 +221,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
     assert bench.around.done == [
         persist,
         ("peer", "n2", TimeoutNow(2)),
-        RoleTaken("n1", START + 1, "leader", 2, "n1", "elected"),
+        RoleReported("n1", START + 1, "leader", 2, "n1", "elected"),
         ("gossip", "n2", Syn(())),
         "flush",
         ("state", "of a leader"),  # immediately, because the process may be stopped at this point
@@ -231,7 +231,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
 
 async def test_replica_uses_skewed_time_and_telemetry_true_time(bench: Bench) -> None:
     bench.driver.apply(FaultPlan(1, (), (NodeFault("n1", skew_us=500 * MS, disk="slow", disk_delay_us=7),)))
-    assert bench.did(FaultHeard) == [FaultHeard("n1", START, 1)]
+    assert bench.did(FaultPlanApplied) == [FaultPlanApplied("n1", START, 1)]
     assert ("disk", "slow", 7) in bench.around.done
     bench.driver.inbox.add_peer_messages("n2", [TimeoutNow(1)])
     bench.turn(after_us=10)

@@ -136,7 +136,7 @@ async def test_follower_with_a_failing_disk_warns_and_catches_up_when_healed(
         reply = await client.request(Put("k", "v"), 5 * SECOND)
     assert reply.outcome == "ok", "a majority has working disks"
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == ill, since)
-    assert "input/output" in complaint.what
+    assert "input/output" in complaint.message
     await supervisor.plan(FaultPlan(2))
     await supervisor.state(lambda s: s.node == ill and s.applied >= reply.revision + 1 and s.disk_busy_us == 0)
 
@@ -198,7 +198,7 @@ async def test_rejected_command_causes_a_warning_not_a_crash(trio: Nodes, superv
     driver._replica.handle = refuse  # type: ignore[method-assign]
     supervisor.tell("n1", NodeOrder("rumour", "x"))
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == "n1")
-    assert complaint.what == "rumour rejected: no room"
+    assert complaint.message == "rumour rejected: no room"
     await supervisor.state(lambda s: s.node == "n1" and s.leader is not None)
 
 
@@ -217,7 +217,7 @@ async def test_port_in_use_stops_the_node_with_a_one_line_error(trio: Nodes, sup
     twin.start("n1")
     assert await twin.runs["n1"] == EXIT_ENVIRONMENT
     complaint = await supervisor.wait_for_event("complaint")
-    assert complaint.what.endswith("is in use")
+    assert complaint.message.endswith("is in use")
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a disk that is always full is Linux's")
@@ -233,7 +233,7 @@ async def test_full_disk_stops_the_node_and_is_reported(trio: Nodes, supervisor:
     )  # the new term must be persisted
     assert await trio.runs.pop(old) == EXIT_ENVIRONMENT
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == old)
-    assert complaint.what == f"{trio.specs[old].data_dir}: No space left on device"
+    assert complaint.message == f"{trio.specs[old].data_dir}: No space left on device"
 
 
 @interpreted
@@ -246,7 +246,7 @@ async def test_invariant_violation_stops_the_node(
     node._driver._replica.handle = None  # type: ignore[assignment, method-assign]
     assert await trio.runs.pop("n1") == EXIT_DEFECT
     complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == "n1")
-    assert complaint.what.startswith("internal error: TypeError")
+    assert complaint.message.startswith("internal error: TypeError")
     assert "Traceback" in capfd.readouterr().err
 
 

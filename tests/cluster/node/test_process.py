@@ -75,7 +75,7 @@ async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Superv
     assert line.count("\n") == 1
     assert f"{path}: corrupt record at offset {wal.SEGMENT_HEADER_BYTES}" in line
     complaint = await supervisor.wait_for_event("complaint")
-    assert "corrupt record" in complaint.what
+    assert "corrupt record" in complaint.message
 
 
 async def test_node_does_not_start_without_a_supervisor(run_dir: Path, processes: Processes) -> None:
@@ -114,7 +114,7 @@ async def test_paused_follower_detects_the_pause_and_starts_no_election(
     assert gap.gap_us >= 300 * MS
     await supervisor.wait_for_event("verdict", lambda e: e.node == leader.node and e.subject == frozen, thawed)
     await supervisor.state(lambda s: s.node == frozen and s.leader == leader.node and s.at_us > gap.at_us + 400 * MS)
-    roles = [e for e in supervisor.events[since:] if type(e).__name__ == "RoleTaken"]
+    roles = [e for e in supervisor.events[since:] if type(e).__name__ == "RoleReported"]
     assert roles == []
 
 

@@ -80,6 +80,10 @@ async def test_only_unexpected_exits_are_reported(tmp_path: Path) -> None:
         lab.dies("n3", -signal.SIGKILL)
         lab.dies("c1", -signal.SIGKILL)
         node, client = lab.event_hub.view.exits
-        assert (node.process, node.how) == ("n3", lab.event_hub.view.nodes["n3"].why) == ("n3", "SIGKILL from outside")
-        assert (client.process, client.how) == ("c1", "SIGKILL from outside")
+        assert (
+            (node.process, node.description)
+            == ("n3", lab.event_hub.view.nodes["n3"].reason)
+            == ("n3", "SIGKILL from outside")
+        )
+        assert (client.process, client.description) == ("c1", "SIGKILL from outside")
         assert lab.event_hub.view.log[-1].text == "workload client c1 terminated: SIGKILL from outside"

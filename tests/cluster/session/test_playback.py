@@ -18,9 +18,9 @@ from cluster.net.wire import CONTROL
 from cluster.session.journal import MAGIC
 from cluster.session.playback import Playback, Recording
 from cluster.telemetry.control import EventBatch, History, HistoryLine, SetRate
-from cluster.telemetry.events import Event, Heartbeat, NodeEnlisted, PlanChanged
+from cluster.telemetry.events import Event, Heartbeat, NodeAdded, PlanChanged
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.membership_events import GroupChanged
+from cluster.telemetry.membership_events import MembershipReported
 from cluster.telemetry.view import EMPTY, LogLine
 from tests.cluster.telemetry.sample_events import fault, opened, process, role, state
 
@@ -386,8 +386,8 @@ def test_checkpoint_count_is_bounded(tmp_path: Path) -> None:
         PlanChanged(1_150_000, FaultPlan(), (("n1", "n1", "n3"),)),
         PlanChanged(1_150_000, FaultPlan(), (("n1", "n2"),)),
         PlanChanged(1_150_000, FaultPlan(), (("n1", "n2", "n3", "n4"),)),
-        GroupChanged("n1", 1_150_000, 1, 1, Membership(("n1", "n9")), committed=True),
-        NodeEnlisted(1_150_000, "\x1b[31m"),
+        MembershipReported("n1", 1_150_000, 1, 1, Membership(("n1", "n9")), committed=True),
+        NodeAdded(1_150_000, "\x1b[31m"),
     ],
     ids=lambda event: type(event).__name__,
 )
@@ -405,9 +405,9 @@ def test_invalid_node_names_are_rejected(tmp_path: Path, nodes: tuple[str, ...])
 
 def test_events_may_refer_to_a_node_after_it_joins(tmp_path: Path) -> None:
     later: list[Event] = [
-        NodeEnlisted(2_100_000, "n4"),
+        NodeAdded(2_100_000, "n4"),
         PlanChanged(2_200_000, FaultPlan(), (("n1", "n2"), ("n3", "n4"))),
-        GroupChanged("n1", 2_300_000, 1, 1, Membership(("n1", "n2", "n3", "n4")), committed=True),
+        MembershipReported("n1", 2_300_000, 1, 1, Membership(("n1", "n2", "n3", "n4")), committed=True),
     ]
     recording = Recording(_file(tmp_path, *_frames([EVENTS, later])))
     assert recording.damage_warning == ""

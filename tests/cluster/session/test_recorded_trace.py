@@ -19,7 +19,7 @@ def recording(node, term):
     body = msgspec.msgpack.encode([["t", event.at_us + 1, 1, RECORD, None, list(fields.values()), [], [], []]])
     return SimpleNamespace(
         path="run.flt",
-        has_turns=True,
+        has_trace=True,
         count=1,
         event=lambda _: event,
         events=lambda *_: (),

@@ -8,7 +8,7 @@ from cluster.core.detect.phi import silence_limit_us
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.sim.run import run
 from cluster.sim.setup import Setup, build_policy, sample_environment
-from cluster.telemetry.events import Verdict
+from cluster.telemetry.events import SuspicionChanged
 
 FROM_US: Micros = 3 * SECOND
 
@@ -22,7 +22,7 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
     assert end_us > FROM_US + 20 * SECOND
     since: dict[tuple[NodeId, NodeId], Micros] = {}
     longest: dict[tuple[NodeId, NodeId], Micros] = {}
-    for verdict in [event for event in told if isinstance(event, Verdict)]:
+    for verdict in [event for event in told if isinstance(event, SuspicionChanged)]:
         pair = (verdict.node, verdict.subject)
         if verdict.convicted:
             since[pair] = verdict.at_us

@@ -18,7 +18,7 @@ from cluster.sim.script_run import checked_script_lines
 from cluster.sim.setup import STEPS_MAX, Setup, check_setup, uses_live_gossip_rate, without_bugs
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry import gossip_invariants as names
-from cluster.telemetry.events import RumourLearned, TuningChanged, Verdict
+from cluster.telemetry.events import RumourLearned, SuspicionChanged, TuningChanged
 from tests.cluster.sim.test_repro_corpus import CORPUS
 from tui.cli import run as faultline
 
@@ -82,7 +82,7 @@ def test_invalid_initial_tuning_is_rejected(tuning):
 
 def test_tuning_prevents_a_suspicion_until_it_is_undone():
     script = "at 1 tune acceptable-pause 2s\nat 1.5 pause n3 1s\nat 3 undo\nat 3.5 pause n2 1s"
-    assert {verdict.subject for verdict in events_of(scripted(script), Verdict)} == {"n2"}
+    assert {verdict.subject for verdict in events_of(scripted(script), SuspicionChanged)} == {"n2"}
 
 
 def test_restarted_paused_and_healed_nodes_keep_the_tuning():
@@ -105,7 +105,7 @@ def test_undo_reverts_faults_and_tunings_newest_first():
 @pytest.mark.parametrize("seed", range(3))
 def test_extreme_interval_changes_convict_nobody(seed):
     script = "at 1 tune interval 10s\nat 27 tune interval 20ms\nat 28 tune interval 10s\nat 45 undo\nat 45.5 undo"
-    assert events_of(scripted(script, seed=seed, think_us=1_000 * MS), Verdict) == []
+    assert events_of(scripted(script, seed=seed, think_us=1_000 * MS), SuspicionChanged) == []
 
 
 def test_only_exercised_invariants_have_checked_cases():

@@ -16,7 +16,7 @@ from cluster.sim.flight_recorder import RECORDING_BYTES_MAX, decompress_recordin
 from cluster.sim.repro import SIMULATOR_REVISION, build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.telemetry.events import FaultBegan, LightChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.turns import FIELDS
 from cluster.telemetry.view import EMPTY
@@ -135,7 +135,7 @@ def test_replay_opens_the_stored_recording_after_a_protocol_change():
     recording = open_playback(save()).recording
     events = list(recording.events(0, recording.count))
     recording.close()
-    assert [event.light for event in events if isinstance(event, LightChanged)] == [MONITOR]
+    assert [event.check_name for event in events if isinstance(event, CheckStatusChanged)] == [MONITOR]
 
 
 @pytest.mark.parametrize(

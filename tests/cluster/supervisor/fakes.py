@@ -25,7 +25,7 @@ from cluster.supervisor.executor import CommandExecutor
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
 from cluster.telemetry.control import BreakpointReached, LabSpec
-from cluster.telemetry.events import CommandDone, Event, NodeReady, ProcessChanged, RoleTaken
+from cluster.telemetry.events import CommandDone, Event, NodeReady, ProcessChanged, RoleReported
 
 
 class FakeProcessOwner(ProcessOwner):
@@ -127,7 +127,7 @@ class FakeLab:
                     self.lab.fleet.ready(ready)
 
     def leads(self, node: str, term: int) -> None:
-        self.event_hub.emit(RoleTaken(node, now_us(), "leader", term, node, "votes"))
+        self.event_hub.emit(RoleReported(node, now_us(), "leader", term, node, "votes"))
 
     def dies(self, node: str, status: int) -> None:
         """Make a node exit unexpectedly."""
@@ -140,7 +140,7 @@ class FakeLab:
         self.executor.execute(seat, self._requests, text, seat in self.observers)
         done = [event for event in self.told if isinstance(event, CommandDone) and event.request == self._requests]
         assert len(done) == 1, f"{text} was answered {len(done)} times"
-        assert (done[0].seat, done[0].text) == (seat, text)
+        assert (done[0].client_name, done[0].text) == (seat, text)
         return done[0]
 
     def order(self, text: str, seat: str = "ada") -> str:

@@ -60,7 +60,7 @@ class Listener:
         except TimeoutError as late:
             nodes = self.view.nodes.values()
             late.add_note(
-                f"{[(n.node, n.process, n.why, n.last_complaint) for n in nodes]}, leader {leader_of(self.view)}"
+                f"{[(n.node, n.process, n.reason, n.last_warning) for n in nodes]}, leader {leader_of(self.view)}"
             )
             raise
         return self.view
@@ -76,7 +76,7 @@ class Listener:
         mine = (self.session.name, request)
 
         def answer() -> CommandDone | None:
-            found = [e for e in self.heard if isinstance(e, CommandDone) and (e.seat, e.request) == mine]
+            found = [e for e in self.heard if isinstance(e, CommandDone) and (e.client_name, e.request) == mine]
             return found[0] if found else None
 
         await self.until(lambda _: answer())

@@ -30,7 +30,7 @@ from cluster.telemetry.control import (
     TraceBatch,
     Welcome,
 )
-from cluster.telemetry.events import CommandDone, Event, Heartbeat, LabClosed, PlanChanged, SeatChanged
+from cluster.telemetry.events import AttachmentChanged, CommandDone, Event, Heartbeat, LabClosed, PlanChanged
 from tests.cluster.telemetry.sample_events import opened, ops, process, state
 
 
@@ -151,7 +151,7 @@ async def test_client_receives_the_current_view_and_then_events() -> None:
     assert (welcome.client_name, welcome.view.lab) == ("ada", opened())
     room.event_hub.emit(process("n1", "up", 5))
     seat.flush()
-    assert [type(event) for event in party.heard] == [SeatChanged, type(process("n1", "up", 5))]
+    assert [type(event) for event in party.heard] == [AttachmentChanged, type(process("n1", "up", 5))]
     assert room.seats.has_had_operator
 
 

@@ -11,7 +11,7 @@ import pytest
 from cluster.supervisor import checkers as judges_module
 from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
 from cluster.telemetry.control import NOT_SWAPPED, AckedCountResult, History, HistoryLine
-from cluster.telemetry.events import AckedCounted, Event, LightChanged, TelemetryLost, VoteGiven
+from cluster.telemetry.events import AckedCounted, CheckStatusChanged, Event, TelemetryLost, VoteReported
 from tests.cluster.telemetry.sample_events import role
 
 LATER = 10_000_000  # well past the reordering delay
@@ -26,7 +26,9 @@ class Bench:
         self.judges = LiveCheckers(self.published.append, self.recorded.append)
 
     def light(self, name: str) -> tuple[str, str, int]:
-        found = [event for event in self.published if isinstance(event, LightChanged) and event.light == name]
+        found = [
+            event for event in self.published if isinstance(event, CheckStatusChanged) and event.check_name == name
+        ]
         return (found[-1].state, found[-1].evidence, found[-1].checked) if found else ("", "", 0)
 
     def all_of(self, kind: type[Any]) -> list[Any]:
@@ -201,8 +203,8 @@ def test_loss_seen_by_one_client_counts_despite_an_incomplete_count() -> None:
 def test_double_vote_is_reported_immediately() -> None:
     bench = Bench()
     for candidate, at_us in (("n2", 5), ("n3", 6)):
-        bench.judges.handle_event(VoteGiven("n1", at_us, candidate, 4, False, True, ""))
-    red = [event for event in bench.all_of(LightChanged) if event.state == "violated"]
+        bench.judges.handle_event(VoteReported("n1", at_us, candidate, 4, False, True, ""))
+    red = [event for event in bench.all_of(CheckStatusChanged) if event.state == "violated"]
     assert [event.at_us for event in red] == [6]
     assert "n1" in red[0].evidence
 
@@ -211,14 +213,14 @@ def test_two_leaders_in_one_term_are_reported_immediately() -> None:
     bench = Bench()
     bench.judges.handle_event(role("n1", "leader", 3, 5))
     bench.judges.handle_event(role("n2", "leader", 3, 9))
-    assert [event.state for event in bench.all_of(LightChanged) if "3" in event.evidence] == ["violated"]
+    assert [event.state for event in bench.all_of(CheckStatusChanged) if "3" in event.evidence] == ["violated"]
 
 
 def test_lost_events_make_the_check_unknown() -> None:
     bench = Bench()
     bench.judges.handle_event(TelemetryLost("n1", 5, 3))
     bench.judges.tick(6)
-    states = {event.light: event.state for event in bench.all_of(LightChanged)}
+    states = {event.check_name: event.state for event in bench.all_of(CheckStatusChanged)}
     assert "unknown" in states.values()
     assert states["linearizable"] == "ok"  # clients lost nothing
 
@@ -232,7 +234,7 @@ def test_reset_discards_the_history_of_the_old_cluster() -> None:
     bench.judges.handle_event(role("n2", "leader", 3, 9))
     bench.tell(*READ_NOTHING)
     bench.judges.tick(LATER)
-    states = {event.light: event.state for event in bench.all_of(LightChanged)}
+    states = {event.check_name: event.state for event in bench.all_of(CheckStatusChanged)}
     assert set(states.values()) == {"ok"}
     assert bench.light("acked")[:2] == ("ok", "not verified yet")
 

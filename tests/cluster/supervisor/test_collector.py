@@ -13,7 +13,7 @@ from cluster.supervisor.clients import ClientConnection
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.nodes import NodeConnection
 from cluster.telemetry.control import Batch, BreakpointReached, Hello, ResumeNodes, SetBreakpoints
-from cluster.telemetry.events import NodeComplaint, NodeEvent, NodeState, RumourLearned, TermRun
+from cluster.telemetry.events import NodeEvent, NodeState, NodeWarning, RumourLearned, TermRun
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 from tests.cluster.supervisor.test_attach import FakeConnection
 from tests.cluster.telemetry.sample_events import role, state
@@ -43,7 +43,7 @@ def impossible(at_us: int) -> dict[str, NodeEvent]:
         "king": role("n1", "king", 9, at_us),
         "of nobody": RumourLearned("n1", at_us, "rumour/0", "n77", 1, "n1", "news"),
         "endless log": state("n1", at_us, log=(TermRun(1, 1),) * 100_000),
-        "endless words": NodeComplaint("n1", at_us, "x" * 1_000_000),
+        "endless words": NodeWarning("n1", at_us, "x" * 1_000_000),
     }
 
 
@@ -55,8 +55,8 @@ async def test_invalid_node_events_are_dropped_and_reported(tmp_path: Path) -> N
         node.received(Batch((*impossible(now_us()).values(), good)))
         assert lab.all_of(NodeState) == [good]
         assert lab.event_hub.view.now_us < now_us() + 1
-        (complaint,) = lab.all_of(NodeComplaint)
-        assert "invalid RoleTaken from node n1" in complaint.what
+        (complaint,) = lab.all_of(NodeWarning)
+        assert "invalid RoleReported from node n1" in complaint.message
         assert lab.collector.rejections == len(impossible(0))
 
 

@@ -102,7 +102,7 @@ def test_claim_with_a_stale_spec_is_rejected(tmp_path: Path) -> None:
     opened(tmp_path, 3, 1)
     with ExitStack() as stack, pytest.raises(EnvironmentFailed, match="modified by another lab"):
         data_dir.claim(tmp_path, stale, stack)
-    assert data_dir.apply_stored_membership(asked(tmp_path)).founders == ("n1",)
+    assert data_dir.apply_stored_membership(asked(tmp_path)).initial_voters == ("n1",)
 
 
 def test_write_failure_is_reported(tmp_path: Path) -> None:

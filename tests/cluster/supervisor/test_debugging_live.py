@@ -21,7 +21,7 @@ from cluster.core.types import SECOND
 from cluster.session.live_debugger import LiveDebugger, open_live_debugger
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
-from cluster.telemetry.events import ClockGap, Event, RoleTaken
+from cluster.telemetry.events import ClockGap, Event, RoleReported
 from cluster.telemetry.roster import leader_of
 from tests.cluster.node.lab import poll_until
 from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, state_of
@@ -118,7 +118,9 @@ async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: 
     ):
         await debugger.execute(line)
     assert not [event for event in debugger.events[since:] if isinstance(event, ClockGap)]
-    elected = [event for event in debugger.events[since:] if isinstance(event, RoleTaken) and event.role != "follower"]
+    elected = [
+        event for event in debugger.events[since:] if isinstance(event, RoleReported) and event.role != "follower"
+    ]
     assert elected == [], "no node started an election"
     await debugger.heal()
     assert debugger.run.violation is None

@@ -37,7 +37,12 @@ async def test_roles_are_resolved_when_the_command_runs(lab: FakeLab) -> None:
     assert lab.refused("crash leader") == "there is no leader: name a node, or wait for an election"
     assert lab.order("crash followers.1") == "#3 crash n1"
     began = lab.all_of(FaultBegan)[0]
-    assert (began.text, began.asked, began.targets, began.by) == ("isolate n1", "isolate leader", ("n1",), "ada")
+    assert (began.text, began.requested_text, began.targets, began.by) == (
+        "isolate n1",
+        "isolate leader",
+        ("n1",),
+        "ada",
+    )
 
 
 async def test_observer_and_invalid_commands_are_rejected_without_effect(lab: FakeLab) -> None:
@@ -113,7 +118,7 @@ async def test_restart_applies_only_to_down_nodes(lab: FakeLab) -> None:
     assert lab.refused("restart n1,n2") == "n1, n2 are not down: use 'crash' first, or use 'resume' for a paused node"
     lab.order("crash n1")
     assert lab.order("restart all") == "restarting n1 from disk"
-    assert [ended.why for ended in lab.all_of(FaultEnded)] == ["undone"]
+    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["undone"]
 
 
 async def test_resume_ends_only_the_pauses_of_its_targets(lab: FakeLab) -> None:
@@ -153,7 +158,7 @@ async def test_restart_all_and_heal_succeed_on_a_healthy_cluster(lab: FakeLab) -
 async def test_exited_node_stays_down_until_restarted(lab: FakeLab) -> None:
     lab.dies("n3", 4)
     assert lab.process("n3") == "down"
-    assert lab.event_hub.view.nodes["n3"].why == "exited with 4"
+    assert lab.event_hub.view.nodes["n3"].reason == "exited with 4"
     lab.order("pause n1")
     lab.order("heal")
     assert lab.process("n3") == "down"
@@ -315,7 +320,7 @@ async def test_expired_fault_is_reported_as_expired(lab: FakeLab) -> None:
     lab.order("pause n1 1ms")
     assert await lab.event_hub.wait_until(lambda view: not view.faults, 5_000_000)
     lab.kernel()
-    assert [ended.why for ended in lab.all_of(FaultEnded)] == ["expired"]
+    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["expired"]
     assert lab.process("n1") == "up"
     assert lab.event_hub.view.now_us <= now_us()
 

@@ -13,12 +13,12 @@ from cluster.telemetry.events import (
     AckedCounted,
     FaultEnded,
     LogTruncated,
-    NodeComplaint,
+    NodeWarning,
     OpsCounted,
     PlanChanged,
     ProcessChanged,
-    RoleTaken,
-    Verdict,
+    RoleReported,
+    SuspicionChanged,
 )
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
@@ -42,7 +42,7 @@ async def test_overlapping_pauses_end_with_the_longest(labs: Labs) -> None:
     await lab.until(lambda view: _process(view, "n1") == "up" and _process(view, "n2") == "up")
     paused = [event for event in lab.all_of(ProcessChanged) if event.node == "n1" and event.state == "paused"]
     assert len(paused) == 1
-    assert [ended.why for ended in lab.all_of(FaultEnded)] == ["expired", "expired"]
+    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["expired", "expired"]
 
 
 async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> None:
@@ -52,7 +52,7 @@ async def test_crash_ends_the_pause_and_undo_restarts_the_node(labs: Labs) -> No
     before = lab.view.nodes["n1"]
     crash = await lab.fault("crash n1")
     view = await lab.until(lambda view: _process(view, "n1") == "down")
-    assert view.nodes["n1"].why == f"SIGKILL (crash #{crash.id})"
+    assert view.nodes["n1"].reason == f"SIGKILL (crash #{crash.id})"
     assert view.faults[pause.id].fault.targets == ("n2",)
     answer = await lab.order("undo")
     assert MEMORY_LOST in answer.answer
@@ -68,7 +68,7 @@ async def test_externally_killed_node_is_reported_and_can_be_restarted(labs: Lab
     assert victim is not None
     os.kill(lab.view.nodes[victim].pid, signal.SIGKILL)
     view = await lab.until(lambda view: _process(view, victim) == "down")
-    assert view.nodes[victim].why == "SIGKILL from outside"
+    assert view.nodes[victim].reason == "SIGKILL from outside"
     assert not view.faults  # an external kill is not an injected fault
     await lab.until(lambda view: leader_of(view) not in (None, victim))
     await lab.order(f"restart {victim}")
@@ -80,7 +80,7 @@ async def test_externally_stopped_node_is_reported_and_shutdown_is_clean(labs: L
     lab = await labs.open()
     os.kill(lab.view.nodes["n1"].pid, signal.SIGSTOP)
     view = await lab.until(lambda view: _process(view, "n1") == "paused")
-    assert view.nodes["n1"].why == "SIGSTOP from outside"
+    assert view.nodes["n1"].reason == "SIGSTOP from outside"
     await lab.session.close()
     await lab.over()
     assert lab.view.clean
@@ -96,7 +96,7 @@ async def test_pause_is_reapplied_after_an_external_sigcont(labs: Labs) -> None:
             len([event for event in lab.all_of(ProcessChanged) if event.node == "n1" and event.state == "paused"]) == 2
         )
     )
-    assert [e.why for e in lab.all_of(ProcessChanged) if e.node == "n1"][-2] == "SIGCONT from outside"
+    assert [e.reason for e in lab.all_of(ProcessChanged) if e.node == "n1"][-2] == "SIGCONT from outside"
     assert state_of(view.nodes["n1"].pid) == "T"
 
 
@@ -107,7 +107,7 @@ async def test_externally_killed_client_is_reported(labs: Labs) -> None:
     zygote = parent_of(lab.node_pids[0])
     client = next(pid for pid in children_of(zygote) if pid not in lab.node_pids)
     os.kill(client, signal.SIGKILL)
-    await lab.until(lambda _: any("workload client c" in told.what for told in lab.all_of(NodeComplaint)))
+    await lab.until(lambda _: any("workload client c" in told.message for told in lab.all_of(NodeWarning)))
     await lab.order("put a b")  # served by another client
     await lab.order("heal")
     view = await lab.until(lambda view: view.checks["acked"].state == "unknown")
@@ -146,7 +146,7 @@ async def test_deposed_leader_loses_no_acknowledged_write(labs: Labs) -> None:
     assert lab.view.checks["acked"].state == "ok"
     assert lab.view.checks["linearizable"].state == "ok"
     assert lab.view.checks["linearizable"].checked > 20
-    elections = [event for event in lab.all_of(RoleTaken) if event.role == "leader"]
+    elections = [event for event in lab.all_of(RoleReported) if event.role == "leader"]
     if len(elections) == 2:  # on a busy machine, other leaders may have been deposed too
         assert all(cut_entries.node == old for cut_entries in lab.all_of(LogTruncated))
 
@@ -292,7 +292,9 @@ async def test_gossip_survives_a_clock_jump_of_an_hour_and_back(labs: Labs) -> N
         return all(state is not None and all(belief.alive for belief in state.beliefs) for state in states)
 
     await lab.fault("skew n2 +1h")
-    await lab.until(lambda _: any(verdict.node == "n2" and verdict.convicted for verdict in lab.all_of(Verdict)))
+    await lab.until(
+        lambda _: any(verdict.node == "n2" and verdict.convicted for verdict in lab.all_of(SuspicionChanged))
+    )
     await lab.until(trusted)  # the jump counts as silence once; the next heartbeat clears each node
     await lab.order("heal")
     # A round takes 100 ms. If the timers were still set an hour ahead, there would be no more rounds.

@@ -8,7 +8,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import SECOND
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
-from cluster.telemetry.events import ClockGap, RoleTaken, Verdict
+from cluster.telemetry.events import ClockGap, RoleReported, SuspicionChanged
 from cluster.telemetry.roster import leader_of
 from tests.cluster.supervisor.labs import Labs
 from tui.widgets.drawing.node_glyphs import states_of
@@ -35,7 +35,7 @@ async def test_freeze_and_thaw_do_not_disturb_the_cluster(labs: Labs, cut: str) 
     await lab.order("thaw")
     ok = stood.ops.ok
     after = await lab.until(lambda view: view.ops and view.ops.ok > ok + 200)
-    happened = [event for event in lab.heard[before:] if isinstance(event, ClockGap | RoleTaken | Verdict)]
+    happened = [event for event in lab.heard[before:] if isinstance(event, ClockGap | RoleReported | SuspicionChanged)]
     assert happened == []
     assert after.ops
     assert after.ops.unknown == stood.ops.unknown
@@ -62,9 +62,9 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     before = len(lab.heard)
     await lab.order("thaw")
     await lab.until(lambda view: old not in [node for node, state in states_of(view).items() if state == "stale"])
-    assert [event.role for event in lab.heard[before:] if isinstance(event, RoleTaken) and event.node == old][:1] == [
-        "follower"
-    ]
+    assert [event.role for event in lab.heard[before:] if isinstance(event, RoleReported) and event.node == old][
+        :1
+    ] == ["follower"]
     assert not [event for event in lab.heard if isinstance(event, ClockGap)]
 
 

@@ -96,6 +96,6 @@ def test_truncated_log_is_still_used(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("archive", "folder"), [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")])
 def test_released_data_rejects_other_voters_and_names_its_own(archive: str, folder: str, tmp_path: Path) -> None:
     data = str(unpacked(archive, tmp_path) / folder)
-    assert apply_stored_membership(LabSpec(nodes=0, data_dir=data)).founders == THREE
+    assert apply_stored_membership(LabSpec(nodes=0, data_dir=data)).initial_voters == THREE
     with pytest.raises(UsageError, match="-n 3 --voters 3,"):
         apply_stored_membership(LabSpec(nodes=3, voters=1, data_dir=data))

@@ -15,7 +15,7 @@ from cluster.core.types import SECOND
 from cluster.supervisor import leader_requests
 from cluster.supervisor.leader_requests import LeaderRequests
 from cluster.telemetry.control import OrderResult
-from cluster.telemetry.events import GroupChanged
+from cluster.telemetry.events import MembershipReported
 from cluster.telemetry.script.leader_request import is_change_applied
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 
@@ -46,7 +46,7 @@ async def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[
 
 def group(lab: FakeLab, membership: Membership, index: int, *, term: int = 1, committed: bool = True) -> OrderResult:
     """Emit a membership event from the leader."""
-    lab.event_hub.emit(GroupChanged("n1", now_us(), index, term, membership, committed))
+    lab.event_hub.emit(MembershipReported("n1", now_us(), index, term, membership, committed))
     return DONE
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.control import LabSpec
-from cluster.telemetry.events import ClockGap, NodeState, RoleTaken, Verdict
+from cluster.telemetry.events import ClockGap, NodeState, RoleReported, SuspicionChanged
 from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
@@ -39,12 +39,14 @@ async def measure_failover(lab: Listener) -> tuple[Micros, Micros]:
     old = leader_of(lab.view)
     cut = await lab.fault("cut leader,followers.1 | rest")
 
-    def happened() -> tuple[RoleTaken, Verdict] | None:
+    def happened() -> tuple[RoleReported, SuspicionChanged] | None:
         events = lab.heard[since:]
         leaders = [
-            event for event in events if isinstance(event, RoleTaken) and event.role == "leader" and event.node != old
+            event
+            for event in events
+            if isinstance(event, RoleReported) and event.role == "leader" and event.node != old
         ]
-        verdicts = [event for event in events if isinstance(event, Verdict) and event.convicted]
+        verdicts = [event for event in events if isinstance(event, SuspicionChanged) and event.convicted]
         return (leaders[0], verdicts[0]) if leaders and verdicts else None
 
     await lab.until(lambda _: happened())
@@ -67,9 +69,9 @@ async def test_slowed_cluster_behaves_the_same_in_lab_time(labs: Labs) -> None:
     before = len(lab.heard)
     await lab.order("pace 1/10")
     assert await message_rate(lab, SECOND) == pytest.approx(usual, rel=0.1)
-    assert not [event for event in lab.heard[before:] if isinstance(event, RoleTaken | ClockGap | Verdict)], (
-        "a change of pace is no fault"
-    )
+    assert not [
+        event for event in lab.heard[before:] if isinstance(event, RoleReported | ClockGap | SuspicionChanged)
+    ], "a change of pace is no fault"
     elected_us, silence_us = await measure_failover(lab)
     # One timeout of 150 to 300 ms from the last heartbeat, up to 50 ms before the partition; two after a split vote.
     assert 100 * MS <= elected_us <= 630 * MS

@@ -75,7 +75,7 @@ def _boolean_fields(policy: Policy) -> dict[tuple[str, str], bool]:
 
 @pytest.mark.parametrize("mistake", bug_settings())
 def test_each_injected_bug_changes_exactly_its_field(mistake: str) -> None:
-    policy = policy_of(LabSpec(mistakes=(mistake,)))
+    policy = policy_of(LabSpec(injected_bugs=(mistake,)))
     assert bugs_in(policy) == (mistake,)
     changed = {
         where[1] for where, value in _boolean_fields(policy).items() if value != _boolean_fields(Policy())[where]
@@ -86,7 +86,7 @@ def test_each_injected_bug_changes_exactly_its_field(mistake: str) -> None:
 def test_every_boolean_raft_field_is_an_injectable_bug() -> None:
     booleans = {field for field in RaftPolicy.__struct_fields__ if isinstance(getattr(RaftPolicy(), field), bool)}
     assert booleans <= set(bug_settings())
-    assert set(bugs_in(policy_of(LabSpec(mistakes=tuple(bug_settings()))))) == set(bug_settings())
+    assert set(bugs_in(policy_of(LabSpec(injected_bugs=tuple(bug_settings()))))) == set(bug_settings())
 
 
 def test_explicit_policy_is_used_unchanged() -> None:
@@ -114,8 +114,8 @@ def test_voters_are_the_first_nodes(nodes: int, voters: int, named: int) -> None
         ({"workload_rate": -1.0}, "the workload rate must be 0 to 100000 operations per second, not -1"),
         ({"workload_rate": float("nan")}, "the workload rate must be 0 to 100000 operations per second, not nan"),
         ({"clients": 0}, "the workload must have 1 to 32 clients, not 0"),
-        ({"mistakes": ("prevote",)}, "unknown bug 'prevote' (did you mean 'pre_vote'?)"),
-        ({"mistakes": ("inflight_max",)}, "unknown bug 'inflight_max'"),
+        ({"injected_bugs": ("prevote",)}, "unknown bug 'prevote' (did you mean 'pre_vote'?)"),
+        ({"injected_bugs": ("inflight_max",)}, "unknown bug 'inflight_max'"),
     ],
 )
 def test_invalid_spec_is_rejected_with_a_reason(change: dict[str, object], reason: str) -> None:

@@ -10,7 +10,7 @@ import pytest
 from cluster.clock.monotonic import now_us
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import History, HistoryLine
-from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, LightChanged
+from cluster.telemetry.events import CheckStatusChanged, CommandDone, FaultBegan, FaultEnded
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.fakes import FakeLab, fake_lab
 
@@ -28,7 +28,7 @@ async def _until(lab: FakeLab, holds: Callable[[ClusterView], bool]) -> None:
 
 
 def _answers(lab: FakeLab, seat: str) -> list[CommandDone]:
-    return [event for event in lab.all_of(CommandDone) if event.seat == seat]
+    return [event for event in lab.all_of(CommandDone) if event.client_name == seat]
 
 
 # ---- every ----------------------------------------------------------------------------------------------------------
@@ -52,7 +52,7 @@ async def test_every_expires_and_undo_ends_the_repetition(
 ) -> None:
     lab.order("every 100ms for 250ms loss all 5%")
     await _until(lab, lambda view: any(past.fault.kind == "every" for past in view.past_faults))
-    assert [ended.why for ended in lab.all_of(FaultEnded)] == ["expired"]
+    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["expired"]
     assert len([began for began in lab.all_of(FaultBegan) if began.kind == "loss"]) == 3
     lab.order("every 1h dup all 5%")
     await _until(lab, lambda view: any(known.fault.kind == "dup" for known in view.faults.values()))
@@ -93,7 +93,7 @@ async def test_crashed_leader_does_not_satisfy_expect_leader(lab: FakeLab) -> No
     done = await _expect(lab, "expect leader within 2s", lambda: (lab.kernel(), lab.leads("n2", 2)))
     assert done.ok
     assert done.answer.endswith("ms n2 is the leader")
-    assert not lab.all_of(LightChanged)
+    assert not lab.all_of(CheckStatusChanged)
 
 
 async def test_minority_leader_violates_expect_leader(lab: FakeLab) -> None:
@@ -101,8 +101,8 @@ async def test_minority_leader_violates_expect_leader(lab: FakeLab) -> None:
     done = await _expect(lab, "expect leader within 100ms")
     assert not done.ok
     assert _rounded(done.answer) == "after 100 ms there is no leader (n1 claims leadership but cannot commit)"
-    [light] = lab.all_of(LightChanged)
-    assert (light.light, light.state, light.checked) == ("expectations", "violated", 1)
+    [light] = lab.all_of(CheckStatusChanged)
+    assert (light.check_name, light.state, light.checked) == ("expectations", "violated", 1)
     assert light.evidence == f"expect leader within 100ms: {done.answer}"
 
 

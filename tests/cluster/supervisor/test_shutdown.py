@@ -55,7 +55,7 @@ async def test_last_client_detaching_stops_the_lab(labs: Labs) -> None:
     assert isinstance(closed, LabClosed)
     assert closed.clean
     assert lab.session.exit_code == 0
-    assert [ended.why for ended in lab.all_of(FaultEnded)] == ["the lab ended"] * 2
+    assert [ended.reason for ended in lab.all_of(FaultEnded)] == ["the lab ended"] * 2
     assert not run_dir.exists()
 
 

@@ -7,7 +7,7 @@ import pytest
 from cluster.core.types import MS, SECOND
 from cluster.session.playback import Playback
 from cluster.telemetry.control import LabSpec
-from cluster.telemetry.events import TuningChanged, Verdict
+from cluster.telemetry.events import SuspicionChanged, TuningChanged
 from cluster.telemetry.heartbeat_reports import peer_samples
 
 pytestmark = pytest.mark.processes
@@ -49,7 +49,7 @@ async def test_tuning_reaches_every_node_and_is_replayed(labs, tmp_path):
     crash = await lab.fault("crash n4")
 
     def verdicts():
-        return [v for v in lab.all_of(Verdict) if v.subject == "n4" and v.convicted and v.at_us > crash.at_us]
+        return [v for v in lab.all_of(SuspicionChanged) if v.subject == "n4" and v.convicted and v.at_us > crash.at_us]
 
     await lab.until(lambda _: verdicts())
     assert verdicts()[0].detector == "timeout"
@@ -78,4 +78,4 @@ async def test_longer_interval_slows_heartbeats_without_a_suspicion(labs):
     view = await lab.until(lambda view: len(arrivals(view, "n1", "n2", done.at_us + 500 * MS)) >= 2)
     assert peer_samples(view, "n1", "n2")[-1].mean_us > SECOND
     assert view.nodes["n1"].state.gossip_bytes_sent > 0
-    assert not [verdict for verdict in lab.all_of(Verdict) if verdict.convicted and verdict.at_us > done.at_us]
+    assert not [verdict for verdict in lab.all_of(SuspicionChanged) if verdict.convicted and verdict.at_us > done.at_us]

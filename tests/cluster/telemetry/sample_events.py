@@ -31,7 +31,7 @@ def opened(at_us: int = 0, nodes: tuple[NodeId, ...] = NODES, voters: tuple[Node
         fanout=3,
         started_wall_s=0.0,
         version="0",
-        mistakes=(),
+        injected_bugs=(),
     )
 
 
@@ -55,8 +55,8 @@ def ready(node: NodeId, at_us: int, epoch: int = 1) -> e.NodeReady:
     return e.NodeReady(node, at_us, epoch, 100, 0, 0)
 
 
-def role(node: NodeId, role: str, term: int, at_us: int) -> e.RoleTaken:
-    return e.RoleTaken(node, at_us, role, term, node if role == "leader" else None, "because")
+def role(node: NodeId, role: str, term: int, at_us: int) -> e.RoleReported:
+    return e.RoleReported(node, at_us, role, term, node if role == "leader" else None, "because")
 
 
 def state(
@@ -90,8 +90,8 @@ def state(
     return e.NodeState(node=node, at_us=at_us, epoch=epoch, role=role, term=term, **(plain | other))  # type: ignore[arg-type]
 
 
-def light(name: str, state: str, at_us: int, evidence: str = "", checked: int = 1) -> e.LightChanged:
-    return e.LightChanged(at_us, name, state, evidence, checked)
+def light(name: str, state: str, at_us: int, evidence: str = "", checked: int = 1) -> e.CheckStatusChanged:
+    return e.CheckStatusChanged(at_us, name, state, evidence, checked)
 
 
 def fault(

@@ -56,7 +56,7 @@ def test_only_closely_spaced_actions_share_a_chapter() -> None:
 
 
 def test_leader_loss_without_successor_starts_a_chapter_with_its_reason() -> None:
-    gone = e.RoleTaken("n1", 9 * SECOND, "follower", 1, None, "no majority answered")
+    gone = e.RoleReported("n1", 9 * SECOND, "follower", 1, None, "no majority answered")
     found = of(gone, ops(11 * SECOND), role("n3", "leader", 2, 12 * SECOND))
     assert [(chapter.at_us, chapter.text) for chapter in found.chapters[1:]] == [
         (8 * SECOND, "n1 loses leadership (no majority answered), leaving no leader"),
@@ -143,7 +143,7 @@ def test_uneventful_recording_is_recognized() -> None:
 
 
 def test_spontaneous_leader_loss_has_its_reason_despite_a_quick_successor() -> None:
-    gone = e.RoleTaken("n1", 9 * SECOND, "follower", 1, None, "n3 is in term 2")
+    gone = e.RoleReported("n1", 9 * SECOND, "follower", 1, None, "n3 is in term 2")
     assert texts(gone, role("n3", "leader", 3, 9 * SECOND + 200 * MS))[1:] == [
         "n1 loses leadership (n3 is in term 2); n3 wins term 3 after 200 ms without a leader"
     ]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.check.invariants import MONITORS
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.events import FaultBegan, LightChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, display_tag
 
@@ -19,7 +19,7 @@ def test_unlisted_names_are_shown_unchanged() -> None:
 
 
 def test_log_shows_the_display_name_and_the_view_keeps_the_stored_name() -> None:
-    view = fold(EMPTY, LightChanged(1, "terms begin with leave", "violated", "", 1))
+    view = fold(EMPTY, CheckStatusChanged(1, "terms begin with leave", "violated", "", 1))
     assert list(view.checks) == ["terms begin with leave"]
     assert (view.log[-1].kind, display_tag(view.log[-1].kind)) == ("LIGHT", "CHECK")
     assert view.log[-1].text.startswith("pre-vote quorum")

@@ -43,20 +43,20 @@ def opened(at_us: int = 0) -> e.LabOpened:
         fanout=3,
         started_wall_s=0.0,
         version="0",
-        mistakes=(),
+        injected_bugs=(),
     )
 
 
-def leads(node: str, term: int, at_us: int) -> e.RoleTaken:
-    return e.RoleTaken(node=node, at_us=at_us, role="leader", term=term, leader=node, why="2 of 3 votes")
+def leads(node: str, term: int, at_us: int) -> e.RoleReported:
+    return e.RoleReported(node=node, at_us=at_us, role="leader", term=term, leader=node, reason="2 of 3 votes")
 
 
 def process(node: str, state: str, at_us: int, epoch: int = 1) -> e.ProcessChanged:
-    return e.ProcessChanged(at_us=at_us, node=node, state=state, pid=100, epoch=epoch, why=state)
+    return e.ProcessChanged(at_us=at_us, node=node, state=state, pid=100, epoch=epoch, reason=state)
 
 
-def verdict(observer: str, subject: str, at_us: int) -> e.Verdict:
-    return e.Verdict(observer, at_us, subject, True, 81, "akka", 400_000)
+def verdict(observer: str, subject: str, at_us: int) -> e.SuspicionChanged:
+    return e.SuspicionChanged(observer, at_us, subject, True, 81, "akka", 400_000)
 
 
 def cut(at_us: int) -> list[e.Event]:
@@ -95,7 +95,7 @@ def test_new_leader_is_shown_immediately_and_stale_events_are_ignored() -> None:
     known = view.nodes["n1"].state
     assert known is not None
     assert (known.role, known.term, known.leader, known.quorum_age_us) == ("leader", 2, "n1", 0)
-    view = fold_all(view, [e.RoleTaken("n1", 170, "follower", 3, "n2", "heard term 3")])
+    view = fold_all(view, [e.RoleReported("n1", 170, "follower", 3, "n2", "heard term 3")])
     known = view.nodes["n1"].state
     assert known is not None
     assert (known.role, known.term, known.leader, known.quorum_age_us, known.progress) == ("follower", 3, "n2", -1, ())
@@ -110,15 +110,15 @@ def test_crash_ends_a_leader_term_but_pause_does_not() -> None:
 
 
 def test_stepping_down_ends_only_the_nodes_own_term() -> None:
-    resigned = e.RoleTaken("n3", 60, "follower", 1, None, "heard term 2")
+    resigned = e.RoleReported("n3", 60, "follower", 1, None, "heard term 2")
     assert folded(leads("n1", 1, 10), resigned).leader_terms[0].ended_us == 0
 
 
 def test_long_durations_are_shown_in_seconds() -> None:
-    resigned = e.RoleTaken("n1", 60, "follower", 1, None, "no majority answered for 10117 ms")
+    resigned = e.RoleReported("n1", 60, "follower", 1, None, "no majority answered for 10117 ms")
     view = folded(leads("n1", 1, 10), resigned)
     assert view.log[-1].text == "term 1: no majority answered for 10.1 s"
-    assert view.leader_terms[0].why == "no majority answered for 10.1 s"
+    assert view.leader_terms[0].reason == "no majority answered for 10.1 s"
 
 
 @pytest.mark.parametrize(
@@ -168,7 +168,7 @@ def test_rumour_counts_each_node_once() -> None:
 
 
 def test_failing_check_is_logged_and_passing_check_is_not() -> None:
-    green, red = (e.LightChanged(at, "linearizable", s, "why", 3) for at, s in ((1, "ok"), (2, "violated")))
+    green, red = (e.CheckStatusChanged(at, "linearizable", s, "why", 3) for at, s in ((1, "ok"), (2, "violated")))
     assert [line.text for line in folded(green, green, red).log if line.kind == "LIGHT"] == [
         "linearizability violated: why"
     ]
@@ -204,9 +204,9 @@ def test_active_faults_checks_and_clients_are_bounded() -> None:
     for number in range(400):
         flood += [
             e.FaultBegan(1, number, "pause", "pause n1", "pause n1", ("n1",), 0, "you"),
-            e.SeatChanged(1, f"s{number}", True, False),
+            e.AttachmentChanged(1, f"s{number}", True, False),
         ]
-        flood += [e.LightChanged(1, f"light {number}", "ok", "", 1)]
+        flood += [e.CheckStatusChanged(1, f"light {number}", "ok", "", 1)]
     view = folded(*flood)
     assert (len(view.faults), len(view.checks), len(view.clients)) == (FAULTS_MAX, CHECKS_MAX, CLIENTS_MAX)
     assert view.clients[-1] == "s399"
@@ -214,17 +214,17 @@ def test_active_faults_checks_and_clients_are_bounded() -> None:
 
 def test_landmark_events_survive_a_log_flood() -> None:
     cut = e.FaultBegan(5, 1, "isolate", "isolate n1", "isolate n1", ("n1",), 0, "me")
-    flood = [e.NodeComplaint("n1", at, f"garbage {at}") for at in range(6, 6 + 2 * LOG_LINES_MAX)]
+    flood = [e.NodeWarning("n1", at, f"garbage {at}") for at in range(6, 6 + 2 * LOG_LINES_MAX)]
     view = folded(cut, *flood)
     assert len(view.log) == LOG_LINES_MAX
     assert [line.kind for line in view.log[:2]] == ["LAB", "FAULT"]
-    assert view.log[-1].text == flood[-1].what
-    assert view.log[2].text == flood[-(LOG_LINES_MAX - 2)].what
+    assert view.log[-1].text == flood[-1].message
+    assert view.log[2].text == flood[-(LOG_LINES_MAX - 2)].message
 
 
 def test_landmarks_take_at_most_half_of_the_log() -> None:
     reigns = [leads("n1", term, term) for term in range(1, LOG_LINES_MAX)]
-    flood = [e.NodeComplaint("n1", LOG_LINES_MAX + at, "garbage") for at in range(LOG_LINES_MAX)]
+    flood = [e.NodeWarning("n1", LOG_LINES_MAX + at, "garbage") for at in range(LOG_LINES_MAX)]
     kinds = [line.kind for line in folded(*reigns, *flood).log]
     assert kinds.count("WARN") >= LOG_LINES_MAX // 2
     assert kinds.count("LEADER") >= LOG_LINES_MAX // 2 - 1
@@ -238,8 +238,8 @@ GROUP = Membership(("n1", "n2", "n3"))
 LAB = fold(EMPTY, opened())
 
 
-def told(term: int, index: int, membership: Membership, *, committed: bool = True) -> e.GroupChanged:
-    return e.GroupChanged("n1", 5_000_000, index, term, membership, committed)
+def told(term: int, index: int, membership: Membership, *, committed: bool = True) -> e.MembershipReported:
+    return e.MembershipReported("n1", 5_000_000, index, term, membership, committed)
 
 
 def test_membership_comes_from_the_newest_leader() -> None:
@@ -255,9 +255,9 @@ def test_membership_comes_from_the_newest_leader() -> None:
 
 
 def test_added_node_appears_in_the_view() -> None:
-    view = fold(LAB, e.NodeEnlisted(6_000_000, "n9"))
+    view = fold(LAB, e.NodeAdded(6_000_000, "n9"))
     assert view.lab is not None
     assert view.lab.nodes[-1] == "n9"
     assert view.nodes["n9"].process == "starting"
     assert "n9" in view.sides[-1]
-    assert fold(view, e.NodeEnlisted(7_000_000, "n9")).nodes == view.nodes
+    assert fold(view, e.NodeAdded(7_000_000, "n9")).nodes == view.nodes

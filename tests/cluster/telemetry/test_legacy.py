@@ -10,7 +10,7 @@ from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.types import Role
 from cluster.session.recording import Recording
-from cluster.telemetry.events import RECORDER, CommandDone, LightChanged, RoleTaken, VoteGiven
+from cluster.telemetry.events import RECORDER, CheckStatusChanged, CommandDone, RoleReported, VoteReported
 from cluster.telemetry.legacy import upgrade_event, upgrade_report
 from cluster.telemetry.violations import ViolationDetail
 
@@ -61,13 +61,13 @@ def test_examples_cover_every_code():
 
 @pytest.mark.parametrize(("role", "term", "text", "expected"), ROLE_CHANGES)
 def test_role_change_gets_its_cause(role, term, text, expected):
-    assert upgrade_event(RoleTaken("n1", 0, role, term, None, text)).cause == expected
+    assert upgrade_event(RoleReported("n1", 0, role, term, None, text)).cause == expected
     assert upgrade_report(RoleChanged(Role(role), term, None, text)).cause == expected
 
 
 @pytest.mark.parametrize(("text", "expected"), VOTES)
 def test_vote_gets_its_cause(text, expected):
-    assert upgrade_event(VoteGiven("n1", 0, "n2", 9, False, False, text)).cause == expected
+    assert upgrade_event(VoteReported("n1", 0, "n2", 9, False, False, text)).cause == expected
     assert upgrade_report(VoteDecided("n2", 9, False, False, text)).cause == expected
 
 
@@ -92,22 +92,22 @@ def test_vote_gets_its_cause(text, expected):
     ],
 )
 def test_violation_gets_its_detail(evidence, expected):
-    assert upgrade_event(LightChanged(0, "any check", "violated", evidence, 1)).detail == expected
+    assert upgrade_event(CheckStatusChanged(0, "any check", "violated", evidence, 1)).detail == expected
 
 
 def test_recorded_cause_takes_precedence_over_the_text():
-    event = RoleTaken("n1", 0, "candidate", 2, None, "n2 hands over", RoleReason(RoleEvent.PRE_WON, ("n1", "n3")))
+    event = RoleReported("n1", 0, "candidate", 2, None, "n2 hands over", RoleReason(RoleEvent.PRE_WON, ("n1", "n3")))
     assert upgrade_event(event) == event
 
 
 def test_unknown_text_leaves_the_cause_unset():
-    assert upgrade_event(RoleTaken("n1", 0, "follower", 2, None, "something else")).cause is None
+    assert upgrade_event(RoleReported("n1", 0, "follower", 2, None, "something else")).cause is None
 
 
 def test_reader_fills_in_every_cause_of_a_released_recording(tmp_path):
     sample = Path(__file__).parents[2] / "released" / "dcd1897" / "recording-1.flt"
     recording = Recording(shutil.copy(sample, tmp_path))
-    events = [event for event in recording.events(0, recording.count) if isinstance(event, RoleTaken | VoteGiven)]
+    events = [event for event in recording.events(0, recording.count) if isinstance(event, RoleReported | VoteReported)]
     recording.close()
     assert {RoleEvent.WON, VoteRule.LOG_UP_TO_DATE} <= {event.cause.code for event in events}
 

@@ -218,13 +218,13 @@ def test_incompletely_checked_run_gives_a_reason(events: list[e.Event], why: str
 
 
 def _exit(
-    process: str, how: str, *, signal: str = "", code: int | None = None, by_itself: bool = True
+    process: str, how: str, *, signal: str = "", code: int | None = None, crashed: bool = True
 ) -> e.UnexpectedExit:
-    return e.UnexpectedExit(4_200_000, process, 100, how, signal, code, ("it hurts",), by_itself)
+    return e.UnexpectedExit(4_200_000, process, 100, how, signal, code, ("it hurts",), crashed)
 
 
 def test_unexpected_exit_is_reported_with_time_and_cause() -> None:
-    before = fold_all(EMPTY, [opened(), _exit("c1", "SIGTERM from outside", signal="SIGTERM", by_itself=False)])
+    before = fold_all(EMPTY, [opened(), _exit("c1", "SIGTERM from outside", signal="SIGTERM", crashed=False)])
     reporter = Reporter(before)  # a client that attached late
     reporter.feed([_exit("n2", "exited with 4: it hurts", code=4)])
     client, node = reporter.document()["unexpected_exits"]
@@ -252,7 +252,7 @@ def test_unexpected_exit_is_reported_with_time_and_cause() -> None:
         (_exit("n2", "exited with 1", code=1), True),
         (_exit("n2", "SIGSEGV", signal="SIGSEGV"), True),
         (_exit("n2", "exited with 4", code=4), False),  # caused by a disk failure
-        (_exit("n2", "SIGKILL from outside", signal="SIGKILL", by_itself=False), False),
+        (_exit("n2", "SIGKILL from outside", signal="SIGKILL", crashed=False), False),
         (_exit("c2", "exited with 1", code=1), False),  # not a monitored invariant
     ],
 )
@@ -273,9 +273,9 @@ def test_invariants_come_from_monitor_statuses() -> None:
 
 
 def test_suspicions_are_bounded_and_include_ground_truth() -> None:
-    suspected = e.Verdict("n1", 400_000, "n2", True, 81, "akka", 400_000)
+    suspected = e.SuspicionChanged("n1", 400_000, "n2", True, 81, "akka", 400_000)
     reporter = _reporter(
-        *up(), process("n2", "paused", 100_000), suspected, e.Verdict("n1", 500_000, "n2", False, 2, "akka", 0)
+        *up(), process("n2", "paused", 100_000), suspected, e.SuspicionChanged("n1", 500_000, "n2", False, 2, "akka", 0)
     )
     assert reporter.document()["verdicts"] == [
         {"observer": "n1", "subject": "n2", "at_ms": 400.0, "phi": 8.1, "truth": "true", "late_ms": 300.0}
@@ -309,7 +309,7 @@ def test_operations_and_outages_are_the_latest_totals() -> None:
 
 
 def test_node_that_joins_later_does_not_change_ready_ms() -> None:
-    reporter = _reporter(*(ready(node, 80_000) for node in NODES), e.NodeEnlisted(3_000_000, "n4"))
+    reporter = _reporter(*(ready(node, 80_000) for node in NODES), e.NodeAdded(3_000_000, "n4"))
     assert reporter.document()["ready_ms"] == 80.0
     reporter.feed([ready("n4", 3_100_000)])
     assert reporter.document()["ready_ms"] == 80.0
@@ -322,8 +322,8 @@ def test_node_that_joins_later_does_not_change_ready_ms() -> None:
         ("needless", e.CommandDone(5, "ada", 1, "heal", True, "", CommandOutcome.NEEDLESS)),
         ("expectations", e.CommandDone(5, "ada", 1, "expect leader for 1s", True, "", CommandOutcome.MET)),
         ("other_commands", e.CommandDone(5, "ada", 1, "heal", True, "", CommandOutcome.DONE)),
-        ("verdicts", e.Verdict("n1", 5, "n2", True, 81, "akka", 5)),
-        ("unexpected_exits", _exit("c1", "SIGKILL from outside", signal="SIGKILL", by_itself=False)),
+        ("verdicts", e.SuspicionChanged("n1", 5, "n2", True, 81, "akka", 5)),
+        ("unexpected_exits", _exit("c1", "SIGKILL from outside", signal="SIGKILL", crashed=False)),
     ],
 )
 def test_truncated_list_has_its_true_total(name: str, event: e.Event) -> None:

@@ -14,7 +14,7 @@ from tui.cli.summary import format_report
 
 
 def suspects(observer, subject, at_ms):
-    return e.Verdict(observer, at_ms * MS, subject, True, 90, "akka", 400 * MS)
+    return e.SuspicionChanged(observer, at_ms * MS, subject, True, 90, "akka", 400 * MS)
 
 
 def report_of(*events):

@@ -2,14 +2,14 @@
 
 import pytest
 
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.histories import client_of, first_process
 from cluster.telemetry.violation_text import describe_check
 from cluster.telemetry.violations import ViolationDetail
 
 
 def violated(detail):
-    return LightChanged(0, "any check", "violated", "original evidence", 1, detail)
+    return CheckStatusChanged(0, "any check", "violated", "original evidence", 1, detail)
 
 
 @pytest.mark.parametrize(("client", "life"), [("c1", 1), ("c4", 7), ("c99", 3)])

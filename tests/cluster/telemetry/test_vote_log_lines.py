@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.core.raft.reasons import VoteReason, VoteRule
-from cluster.telemetry.events import VoteGiven
+from cluster.telemetry.events import VoteReported
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import ClusterView, NodeView
 
@@ -11,7 +11,9 @@ TEXT_COLUMNS = 54  # what is left of 80 columns after the time, node and kind
 
 
 def log_text(rule: VoteRule, *, pre: bool) -> str:
-    vote = VoteGiven("n1", 0, "n2", 3, pre, rule is VoteRule.LOG_UP_TO_DATE, "full reason", VoteReason(rule, "n4", 3))
+    vote = VoteReported(
+        "n1", 0, "n2", 3, pre, rule is VoteRule.LOG_UP_TO_DATE, "full reason", VoteReason(rule, "n4", 3)
+    )
     return fold(ClusterView(nodes={"n1": NodeView(node="n1")}), vote).log[-1].text
 
 

@@ -39,7 +39,7 @@ def test_new_cluster_defaults_to_a_sibling_directory(survivor: Path, capsys: pyt
         "n3",
     ]
     spec = apply_stored_membership(LabSpec(nodes=0, data_dir=f"{survivor}-recovered"))
-    assert spec.founders == ("n1", "n2", "n3")
+    assert spec.initial_voters == ("n1", "n2", "n3")
 
 
 def test_json_is_one_document(survivor: Path, tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes]) -> None:

@@ -26,7 +26,7 @@ async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Pat
     playback = open_playback(str(file))
     assert playback.note == ""
     assert playback.initial.lab is not None
-    assert playback.initial.lab.mistakes == FAILING.mistakes
+    assert playback.initial.lab.injected_bugs == FAILING.mistakes
     view = playback.seek(playback.length_us)
     await playback.close()
     assert outcome.violation is not None

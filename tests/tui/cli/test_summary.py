@@ -108,7 +108,7 @@ def test_lab_status_shows_size_age_leader_and_faults() -> None:
 
 
 def test_counts_are_totals_and_truncated_lists_say_so() -> None:
-    suspicions = [e.Verdict("n1", 400_000, "n2", True, 81, "akka", 400_000)] * 1_200
+    suspicions = [e.SuspicionChanged("n1", 400_000, "n2", True, 81, "akka", 400_000)] * 1_200
     violations = [light("vote once", "violated", at, f"term {at}") for at in range(1, 251)]
     words = _words(*up(), *suspicions, *violations)
     assert "suspicions 1200 (1200 false)" in words

@@ -186,8 +186,8 @@ def test_status_shows_as_much_of_a_recent_anomaly_as_fits() -> None:
     view = fold_all(
         healthy(),
         [
-            e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes"),
-            e.RoleTaken("n3", at_us + 160_000, "follower", 8, None, "it heard term 9"),
+            e.RoleReported("n2", at_us, "leader", 9, "n2", "votes"),
+            e.RoleReported("n3", at_us + 160_000, "follower", 8, None, "it heard term 9"),
         ],
     )
     assert text(status_rows(view, UiState(), 120)[0]).endswith(

@@ -50,7 +50,7 @@ def test_large_matrices_update_at_the_report_rate() -> None:
 def test_new_events_bypass_the_matrix_throttle() -> None:
     motion, view = Motion(lambda: 0.0, MODES), fifty()
     assert motion.view_to_paint("phi", view) is view
-    told = fold(view, e.Verdict("n1", view.now_us, "n2", True, 80, "phi", 900_000))
+    told = fold(view, e.SuspicionChanged("n1", view.now_us, "n2", True, 80, "phi", 900_000))
     assert motion.view_to_paint("phi", told) is told
     later = replace(told, now_us=told.now_us + 1)
     assert motion.view_to_paint("phi", later) is told

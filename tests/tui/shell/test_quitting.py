@@ -61,7 +61,7 @@ async def test_k_quits_only_after_the_lab_confirms_keep() -> None:
     [
         (UiState(observer=True), None),
         (UiState(), e.LabKept(ZERO)),
-        (UiState(), e.SeatChanged(ZERO, "bob", joined=True, observer=False)),
+        (UiState(), e.AttachmentChanged(ZERO, "bob", joined=True, observer=False)),
         (UiState(), e.LabClosed(ZERO, True, "ended")),
     ],
     ids=["an observer", "a kept lab", "another operator", "a lab that is over"],
@@ -79,7 +79,7 @@ async def test_quit_does_not_ask_if_nothing_would_stop(ui: UiState, event: e.Eve
 
 async def test_another_observer_does_not_keep_a_lab() -> None:
     async with dashboard() as (app, session, pilot):
-        session.emit(e.SeatChanged(ZERO, "eve", joined=True, observer=True))
+        session.emit(e.AttachmentChanged(ZERO, "eve", joined=True, observer=True))
         await painted(pilot)
         await pilot.press("q")
         await painted(pilot)

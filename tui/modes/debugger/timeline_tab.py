@@ -188,7 +188,7 @@ class TimelineTab:
             self._debugger.attach(run)
             return True
 
-        if not (playback.recording.has_turns or self._store.view.is_own):
+        if not (playback.recording.has_trace or self._store.view.is_own):
             self._dashboard.show_toast(
                 "no timeline: this recording has no messages. While recording, run ':messages on' first", bad=True
             )

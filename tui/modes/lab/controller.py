@@ -435,7 +435,7 @@ def check_command(text: str, roster: Roster, dialect: Dialect = LAB) -> CheckedC
     if sentence is None:
         return CheckedCommand(text, danger)
     # Resolve roles now, so that the command targets the nodes named in the dialog even if the leader changes.
-    resolved = command if command.drawn else command.resolved(roster)
+    resolved = command if command.has_random_target else command.resolved(roster)
     return CheckedCommand(
         text if resolved == command else display_command(resolved.canonical()),
         danger,
@@ -450,7 +450,7 @@ def _predict_consequence(command: Command, roster: Roster, dialect: Dialect) -> 
         return consequence(command, roster)
     resolved = command.resolved(roster)
     if isinstance(resolved, Wipe):
-        nodes = "a randomly chosen node" if command.drawn else ", ".join(resolved.targets)
+        nodes = "a randomly chosen node" if command.has_random_target else ", ".join(resolved.targets)
         return f"Erases the data directory of {nodes}. This cannot be undone."
     return None
 

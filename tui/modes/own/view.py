@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.traffic import NodeTraffic
 from cluster.telemetry.view import ClusterView
@@ -39,14 +39,14 @@ def traffic_of(view: ClusterView, node: NodeId) -> NodeTraffic:
     return next((each for each in view.traffic.counts.nodes if each.node == node), NodeTraffic(node))
 
 
-def first_violation(view: ClusterView) -> LightChanged | None:
+def first_violation(view: ClusterView) -> CheckStatusChanged | None:
     return next((check for check in view.checks.values() if check.state == "violated"), None)
 
 
 def describe_verdict(view: ClusterView) -> tuple[str, str, str]:
     """Return the verdict, its reason and its style. The verdict is "" until a check fails or the final checks end."""
     if (violation := first_violation(view)) is not None:
-        return "VIOLATION", f"{display_check(violation.light)}: {violation.evidence}", "bad"
+        return "VIOLATION", f"{display_check(violation.check_name)}: {violation.evidence}", "bad"
     result = view.traffic.result
     if result is None:
         return "", "no violation so far", "good"
@@ -54,5 +54,5 @@ def describe_verdict(view: ClusterView) -> tuple[str, str, str]:
         return "VACUOUS", result.vacuous, "warn"
     for check in view.checks.values():
         if check.state == "unknown":
-            return "UNKNOWN", f"{display_check(check.light)}: {check.evidence}", "warn"
+            return "UNKNOWN", f"{display_check(check.check_name)}: {check.evidence}", "warn"
     return "PASS", "all checks passed", "good"

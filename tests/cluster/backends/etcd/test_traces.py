@@ -11,7 +11,7 @@ from cluster.backends.etcd.embedded import prepare
 from cluster.backends.group import GroupSpec
 from cluster.clock import lab_clock
 from cluster.core.types import SECOND
-from cluster.telemetry.events import RoleTaken
+from cluster.telemetry.events import RoleReported
 from cluster.workload import run_clock
 
 
@@ -26,5 +26,5 @@ def test_event_timestamp_excludes_frozen_time(tmp_path: Path, monkeypatch: pytes
     clock.set_speed(0, 100 * SECOND)
     clock.set_speed(lab_clock.REAL_TIME_SPEED, 160 * SECOND)
     for at_s in (99, 163):
-        group._on_event(RoleTaken("n1", at_s * SECOND, "leader", 1, "n1", ""))
+        group._on_event(RoleReported("n1", at_s * SECOND, "leader", 1, "n1", ""))
     assert [fields["mono_ns"] // 10**9 for fields in traced] == [99, 103]

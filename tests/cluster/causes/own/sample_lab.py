@@ -78,7 +78,7 @@ class SampleLab:
         self.add(e.PlanChanged(self.now_us, FaultPlan(links=links), (("n1", "n2"), ("n0",))))
 
     def elect(self, node, term):
-        self.add(e.RoleTaken(node, self.now_us, "leader", term, node, "sent append_entries to 2 nodes"))
+        self.add(e.RoleReported(node, self.now_us, "leader", term, node, "sent append_entries to 2 nodes"))
 
 
 def lost_broadcast():
@@ -91,7 +91,7 @@ def lost_broadcast():
     lab.stderr("n0", "spreading 17")
     lab.send("n0", "n1", {"type": "gossip", "values": [17]}, DROPPED, request, reason="partition", fault=1)
     lab.send("n0", "c1", {"type": "broadcast_ok", "in_reply_to": 18}, cause=request, cause_kind="request")
-    lab.add(e.LightChanged(lab.tick(), "broadcast", "violated", "lost: [17]", 2))
+    lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", "violated", "lost: [17]", 2))
     lab.add(traffic.RunChecked(lab.tick(), witness=("n1 never read 17",)))
     lab.add(traffic.PhaseChanged(lab.tick(), traffic.FINISHED))
     return lab

@@ -6,19 +6,19 @@ from cluster.core.raft.membership import Membership
 from cluster.core.raft.reasons import RoleReason
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import (
-    AppliedMark,
+    DigestReported,
     Event,
     FaultBegan,
-    GroupChanged,
     LabOpened,
     LeaderCommit,
     LogTruncated,
+    MembershipReported,
     NodeReady,
     NodeState,
     ProcessChanged,
-    RoleTaken,
+    RoleReported,
     TermRun,
-    VoteGiven,
+    VoteReported,
 )
 
 
@@ -70,16 +70,16 @@ def state(
     )
 
 
-def role(node: str, at_us: int, name: str, term: int, cause: RoleReason | None = None) -> RoleTaken:
-    return RoleTaken(node, at_us, name, term, None, "", cause)
+def role(node: str, at_us: int, name: str, term: int, cause: RoleReason | None = None) -> RoleReported:
+    return RoleReported(node, at_us, name, term, None, "", cause)
 
 
 def group(
     node: str, at_us: int, index: int, term: int, voters: str, outgoing: str = "", *, committed: bool = True
-) -> GroupChanged:
+) -> MembershipReported:
     """Build a leader's configuration event. Voters are given as text: "n1 n2 n3"."""
     membership = Membership(tuple(voters.split()), tuple(outgoing.split()))
-    return GroupChanged(node, at_us, index, term, membership, committed)
+    return MembershipReported(node, at_us, index, term, membership, committed)
 
 
 def opened(quorum: int = 2) -> LabOpened:
@@ -93,12 +93,12 @@ def line(process: int, at_us: int, kind: str, f: str, value: str | None = None, 
     return HistoryLine(process, kind, f, "k", () if f == "read" and kind == "invoke" else (value,), at_us, node)
 
 
-def vote(node: str, at_us: int, candidate: str, term: int, granted: bool = True, pre: bool = False) -> VoteGiven:
-    return VoteGiven(node, at_us, candidate, term, pre, granted, "")
+def vote(node: str, at_us: int, candidate: str, term: int, granted: bool = True, pre: bool = False) -> VoteReported:
+    return VoteReported(node, at_us, candidate, term, pre, granted, "")
 
 
-def mark(node: str, at_us: int, index: int, term: int, digest: int) -> AppliedMark:
-    return AppliedMark(node, at_us, index, term, digest)
+def mark(node: str, at_us: int, index: int, term: int, digest: int) -> DigestReported:
+    return DigestReported(node, at_us, index, term, digest)
 
 
 def commit(node: str, at_us: int, index: int, term: int) -> LeaderCommit:

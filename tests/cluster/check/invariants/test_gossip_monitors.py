@@ -17,7 +17,7 @@ from cluster.core.gossip.status import DetectorSettings
 from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.types import MS, SECOND
 from cluster.telemetry import gossip_invariants as names
-from cluster.telemetry.events import ClockGap, FaultBegan, TelemetryLost, Verdict
+from cluster.telemetry.events import ClockGap, FaultBegan, SuspicionChanged, TelemetryLost
 from cluster.telemetry.violations import ViolationDetail
 from tests.cluster.examples import scaled_examples
 
@@ -37,7 +37,7 @@ def n2_at(rounds, *state, **more):
 
 
 def verdict(at_us, *, convicted):
-    return Verdict("n1", at_us, "n2", convicted, 90, "akka", 2 * SECOND)
+    return SuspicionChanged("n1", at_us, "n2", convicted, 90, "akka", 2 * SECOND)
 
 
 DELETION = [

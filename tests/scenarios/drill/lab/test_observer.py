@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.events import OpsCounted, ProcessChanged, Verdict
+from cluster.telemetry.events import OpsCounted, ProcessChanged, SuspicionChanged
 from cluster.telemetry.fold import fold_all
 from scenarios.drill.lab.observer import LabObserver
 from tests.tui.sample_views import healthy
@@ -40,7 +40,7 @@ def test_pause_and_resume_are_not_logged():
 def test_suspicion_reads_the_same_whether_it_is_right_or_wrong():
     alive = healthy()
     dead = fold_all(alive, [change(alive, "down")])
-    suspicion = Verdict(
+    suspicion = SuspicionChanged(
         node="n1", at_us=alive.now_us, subject="n2", detector="phi", convicted=True, phi_tenths=81, silence_us=500_000
     )
     assert fold_all(alive, [suspicion]).log[-1].text != fold_all(dead, [suspicion]).log[-1].text

@@ -25,7 +25,7 @@ from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Heartbeat
 from cluster.telemetry.field_changes import read_fields
 from cluster.telemetry.gossip_trace import GossipTracer
-from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
+from cluster.telemetry.turn_reports import capture_turn, encode_turn_reports
 from cluster.telemetry.turns import FIELDS, RECORD
 from tests.cluster.causes import live_reports
 from tests.cluster.causes.runs import traced_run
@@ -65,7 +65,7 @@ class TracedSession(FakeSession):
                 "leader": "n1",
             }
             self.hear(
-                TraceBatch(node, encode_turn_reports([turn_note(at_us, at_us, first_input, tuple(state.values()))]))
+                TraceBatch(node, encode_turn_reports([capture_turn(at_us, at_us, first_input, tuple(state.values()))]))
             )
         self.emit(Heartbeat(at_us + SECOND // 2, 0))
 
@@ -221,7 +221,7 @@ async def test_key_w_on_the_phi_chart_starts_tracing_and_asks_about_the_charted_
             replica = Replica(node, tuple(healthy().nodes), (), Policy(), random.Random(1), 1)
             replica.handle(Tick(), NOW_US)
             reports = GossipTracer(replica, is_new_process=False).reports(Tick(), (), NOW_US)
-            note = turn_note(NOW_US, NOW_US, RECORD, read_fields(replica), reports=reports)
+            note = capture_turn(NOW_US, NOW_US, RECORD, read_fields(replica), reports=reports)
             session.hear(TraceBatch(node, encode_turn_reports([note])))
         session.emit(Heartbeat(NOW_US + SECOND // 2, 0))
         await until(pilot, lambda: app.store.get(DebugView).reasons)

@@ -115,7 +115,7 @@ async def test_scrolled_stderr_stays_in_place_while_lines_arrive():
 
 async def test_lost_value_is_found_and_traced_to_the_partition():
     lab = lost_broadcast()
-    lab.add(e.LabClosed(lab.tick(), clean=True, why="done"))
+    lab.add(e.LabClosed(lab.tick(), clean=True, reason="done"))
     async with dashboard(lab.view, observer=True) as user:
         await user.press("4")
         await user.until(lambda: user.app.store.get(DebugView).branch.rows)

@@ -76,7 +76,7 @@ def test_checker_shows_the_verdict_evidence_and_witness():
 )
 def test_verdict_is_given_only_after_the_final_checks(state, vacuous, verdict):
     lab = SampleLab()
-    lab.add(e.LightChanged(lab.tick(), "broadcast", state, "", 1))
+    lab.add(e.CheckStatusChanged(lab.tick(), "broadcast", state, "", 1))
     assert describe_verdict(lab.view)[0] == ""
     lab.add(traffic.RunChecked(lab.tick(), vacuous))
     assert describe_verdict(lab.view)[0] == verdict

@@ -1,7 +1,7 @@
 from __future__ import annotations
 
 from cluster.core.types import MS
-from cluster.telemetry.events import FaultBegan, RoleTaken
+from cluster.telemetry.events import FaultBegan, RoleReported
 from tui.tools.bench.suites import failover
 
 
@@ -9,8 +9,8 @@ def began(at_us: int) -> FaultBegan:
     return FaultBegan(at_us, 1, "crash", "crash n1", "crash leader", ("n1",), 0, "bench")
 
 
-def role(node: str, at_us: int, name: str, term: int) -> RoleTaken:
-    return RoleTaken(node, at_us, name, term, node, "")
+def role(node: str, at_us: int, name: str, term: int) -> RoleReported:
+    return RoleReported(node, at_us, name, term, node, "")
 
 
 def test_stopwatch_measures_from_fault_to_leader_of_higher_term() -> None:

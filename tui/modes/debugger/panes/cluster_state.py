@@ -53,7 +53,7 @@ def violation_spans(branch: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
     violations = list_violations(branch.trace)
     if so_far := [check for at, check in violations if at <= step]:
-        return [(f"✖ {violation_text(so_far[-1].light, so_far[-1].evidence)}", "bad")]
+        return [(f"✖ {violation_text(so_far[-1].check_name, so_far[-1].evidence)}", "bad")]
     return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
 
 

@@ -26,7 +26,7 @@ from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import RoleChanged
 from cluster.core.types import MS, NodeId, sorted_by_number
-from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.observed import ObservedMessage
 from cluster.telemetry.turns import (
     APPEND,
@@ -138,10 +138,10 @@ def faults_and_changes(external_events: Sequence[ExternalEvent]) -> str:
         match external_event.event:
             case FaultBegan(id=number, text=text):
                 faults.append(f"#{number} {display_command(text)}")
-            case FaultEnded(id=number, why=why):
+            case FaultEnded(id=number, reason=why):
                 faults.append(f"#{number} ended ({why})")
-            case LightChanged(light=light, evidence=evidence):
-                faults.append(f"✖ {violation_text(light, evidence)}")
+            case CheckStatusChanged(check_name=check_name, evidence=evidence):
+                faults.append(f"✖ {violation_text(check_name, evidence)}")
             case ProcessChanged(node=node, state=state):
                 processes.setdefault(
                     "resumed" if state == "up" and external_event.previous_state == "paused" else state, []

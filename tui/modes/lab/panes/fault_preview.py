@@ -51,7 +51,7 @@ def preview(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewL
         return hints(f"limits each link to {command.bytes_per_s:,} bytes per second")
     if not isinstance(command, Partition | ShapedPartition | Isolate):
         return ()
-    if command.drawn:
+    if command.has_random_target:
         command.resolved(roster)
         return hints(f"when the command runs, 'any' picks a random node from {' '.join(roster.running)}")
     sides = _sides_after(command, roster)
@@ -64,7 +64,7 @@ def preview(text: str, roster: Roster, dialect: Dialect = LAB) -> tuple[PreviewL
 
 
 def _sides_after(command: Command, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:
-    pairs = {*roster.severed, *command.resolved(roster).links_touched(roster)}
+    pairs = {*roster.severed, *command.resolved(roster).affected_links(roster)}
     links = tuple(LinkFault(source=a, target=b, cut=True) for a, b in sorted(pairs))
     return partition_sides(FaultPlan(links=links), roster.nodes)
 

@@ -108,8 +108,8 @@ def _detail_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     lines += _labelled_rows("disk", *_describe_disk(view, state, width))
     lines += _labelled_rows("clock", *_describe_clock(node, state, width))
     lines += _labelled_rows("traffic", _describe_traffic(state), width)
-    if node.complaints:
-        lines += _labelled_rows("warnings", f"{node.complaints}, latest: {node.last_complaint}", width, "warn")
+    if node.warning_count:
+        lines += _labelled_rows("warnings", f"{node.warning_count}, latest: {node.last_warning}", width, "warn")
     if state.telemetry_lost:
         lines += _labelled_rows("telemetry", f"{count(state.telemetry_lost, 'report')} lost", width, "warn")
     return lines
@@ -120,7 +120,7 @@ def _process_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     since = f" for {duration(max(0, view.now_us - node.since_us))}" if node.since_us else ""
     pid = f", pid {node.pid}" if node.pid and node.process in ("up", "paused") else ""
     incarnation = f", incarnation {node.epoch}" if node.epoch > 1 else ""
-    why = f": {node.why}" if node.why and node.process != "up" else ""
+    why = f": {node.reason}" if node.reason and node.process != "up" else ""
     lines = _labelled_rows(
         "process", f"{status}{since}{pid}{incarnation}{why}", width, "good" if node.process == "up" else "warn"
     )

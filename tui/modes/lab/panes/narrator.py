@@ -165,11 +165,14 @@ def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sen
 def _check_violated(view: ClusterView) -> Sentence | None:
     """Report a violated check, preferring lost writes."""
     violated = sorted(
-        (check for check in view.checks.values() if check.state == "violated"), key=lambda check: check.light != "acked"
+        (check for check in view.checks.values() if check.state == "violated"),
+        key=lambda check: check.check_name != "acked",
     )
     if not violated:
         return None
-    headline = VIOLATION_HEADLINES.get(violated[0].light, f"Invariant violated ({display_check(violated[0].light)})")
+    headline = VIOLATION_HEADLINES.get(
+        violated[0].check_name, f"Invariant violated ({display_check(violated[0].check_name)})"
+    )
     return f"{headline}: {describe_check(violated[0])}", "bad"
 
 
@@ -332,11 +335,13 @@ def _nodes_down(view: ClusterView) -> Sentence | None:
 def _describe_unexpected_exit(view: ClusterView, down: list[NodeId]) -> str:
     """Return why a single node exited without an injected fault, such as " (SIGKILL from outside)", or ""."""
     node = view.nodes[down[0]]
-    exit = next((exit for exit in reversed(view.exits) if (exit.process, exit.how) == (node.node, node.why)), None)
+    exit = next(
+        (exit for exit in reversed(view.exits) if (exit.process, exit.description) == (node.node, node.reason)), None
+    )
     if len(down) > 1 or exit is None:
         return ""
-    if not exit.by_itself:
-        return f" ({exit.how})"
+    if not exit.crashed:
+        return f" ({exit.description})"
     if exit.exit_code is not None:  # `how` would add the last line of its standard error
         return f" (exit code {exit.exit_code})"
     return f" ({exit.signal or 'not started'})"
@@ -409,8 +414,8 @@ def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
 
 def _healthy(view: ClusterView) -> Sentence | None:
     leader = _leader(view)
-    if view.lab is not None and view.lab.mistakes:
-        bugs = f"Injected bug{'s' if len(view.lab.mistakes) > 1 else ''}: {join_names(view.lab.mistakes)}"
+    if view.lab is not None and view.lab.injected_bugs:
+        bugs = f"Injected bug{'s' if len(view.lab.injected_bugs) > 1 else ''}: {join_names(view.lab.injected_bugs)}"
         return f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
     durable = f"Every acknowledged write is on at least {count(quorum_size(view), 'disk')}."
     return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"

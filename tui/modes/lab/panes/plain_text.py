@@ -88,7 +88,7 @@ def _describe_checks(view: ClusterView) -> str:
     if not states:
         return "No check results yet."
     failures = [
-        f"{display_check(check.light)}: {describe_check(check)}"
+        f"{display_check(check.check_name)}: {describe_check(check)}"
         for check in view.checks.values()
         if check.state == "violated"
     ]
@@ -122,7 +122,7 @@ def node(view: ClusterView, name: NodeId) -> str:
     voter_note = "" if name in voters_of(view) else ", non-voting"
     if node_view.process != "up" or report is None:
         verb = "has been" if node_view.process in ("down", "paused") else "is"
-        reason = f": {node_view.why}" if node_view.process == "down" and node_view.why else ""
+        reason = f": {node_view.reason}" if node_view.process == "down" and node_view.reason else ""
         return f"{name} {verb} {process_cause(view, name) or 'starting'}{side}{voter_note}{reason}."
     role_text = {
         "leader": f"is the leader in term {report.term}",

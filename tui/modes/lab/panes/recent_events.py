@@ -48,7 +48,7 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
                 (
                     old.resigned_us,
                     f"{old.node} was paused while {new.node} took over",
-                    f"{old.node} resumed and stepped down: {old.why}",
+                    f"{old.node} resumed and stepped down: {old.reason}",
                 )
             ]
         overlap = _format_lab_duration(view, new.began_us, old.resigned_us)
@@ -56,7 +56,7 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
             (
                 old.resigned_us,
                 f"{new.node} and {old.node} were both leader for {overlap}",
-                f"{old.node} stepped down: {old.why}",
+                f"{old.node} stepped down: {old.reason}",
             )
         ]
     return []

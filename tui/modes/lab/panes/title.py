@@ -64,10 +64,10 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
     if lab is not None:
         parts += [] if ui.presenting else [(6, 1, [(f"seed {lab.seed}", "dim")])]
         parts.append((7, 6, [(lab.workload or lab.profile, "dim")]))
-        if lab.mistakes:
-            bug_count = count(len(lab.mistakes), "bug")
+        if lab.injected_bugs:
+            bug_count = count(len(lab.injected_bugs), "bug")
             parts.append(
-                (2, 7, [("injected bug: " + ", ".join(lab.mistakes), "badge.bad")], [(bug_count, "badge.bad")])
+                (2, 7, [("injected bug: " + ", ".join(lab.injected_bugs), "badge.bad")], [(bug_count, "badge.bad")])
             )
     if view.plan.pace < 1:
         pace = pace_text(view.plan.pace)

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import NodeId
-from cluster.telemetry.events import NodeState, PeerProgress, VoteGiven
+from cluster.telemetry.events import NodeState, PeerProgress, VoteReported
 from cluster.telemetry.quorum import (
     blocked_links,
     can_store,
@@ -307,7 +307,7 @@ def _describe_entry_outlook(view: ClusterView, leader: NodeState, blocked: dict[
 
 def vote_rejections(view: ClusterView) -> list[Line]:
     """List the newest vote rejections, one line per candidate, term and reason."""
-    grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
+    grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteReported]] = {}
     for vote in view.votes:
         if not vote.granted and view.now_us - vote.at_us <= REJECTION_AGE_MAX_US:
             reason = vote.reason if vote.cause is None else replace(vote.cause, age_ms=0)
@@ -319,7 +319,7 @@ def vote_rejections(view: ClusterView) -> list[Line]:
     return lines + [(_describe_rejection(view, votes), "") for votes in newest[:REJECTIONS_MAX]]
 
 
-def _describe_rejection(view: ClusterView, votes: list[VoteGiven]) -> str:
+def _describe_rejection(view: ClusterView, votes: list[VoteReported]) -> str:
     vote = votes[-1]
     vote_kind = "pre-vote" if vote.pre else "vote"
     voters = list(dict.fromkeys(other.node for other in votes))

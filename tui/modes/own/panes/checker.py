@@ -36,7 +36,7 @@ def _check_rows(view: ClusterView, width: int) -> Iterator[Row]:
         yield ((" verdict: ", "dim"), (f"{verdict}{manual}", f"{verdict_style}+bold"))
     for check in sorted(view.checks.values(), key=lambda check: check.state != "violated"):
         glyph, style = _GLYPHS.get(check.state, ("?", "dim"))
-        text = display_check(check.light) + (f": {check.evidence}" if check.evidence else "")
+        text = display_check(check.check_name) + (f": {check.evidence}" if check.evidence else "")
         yield from wrap_to_rows(text, width, style, f" {glyph} ", style, _LINES_MAX)
 
 

@@ -20,7 +20,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     node = view.nodes[name]
     traffic = traffic_of(view, name)
     facts = {
-        "state": describe_state(view, name) + (f" ({node.why})" if node.why else ""),
+        "state": describe_state(view, name) + (f" ({node.reason})" if node.reason else ""),
         "process": f"PID {node.pid or '–'}, {count(max(0, node.epoch - 1), 'restart')}",
         "resources": f"CPU {traffic.cpu_percent:.0f}%, memory {format_memory(traffic.memory_bytes)}",
         "messages": f"{format_number(traffic.sent)} sent, {format_number(traffic.received)} received",

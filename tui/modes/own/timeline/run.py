@@ -19,7 +19,7 @@ from cluster.core.types import Role
 from cluster.session.recorded_trace import END_OF_TIME_US, load_observed_run
 from cluster.session.recording import Recording
 from cluster.telemetry import traffic
-from cluster.telemetry.events import Event, ProcessChanged, RoleTaken
+from cluster.telemetry.events import Event, ProcessChanged, RoleReported
 from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.lab_timeline import HIDDEN_LAG_STEPS, LiveTimeline
 from tui.modes.debugger.run import DebugRun, build_branch
@@ -129,7 +129,7 @@ def _run_from(view: ClusterView) -> ObservedRun:
     events: list[Event] = [active.fault for active in view.faults.values()]
     events += [ProcessChanged(change.at_us, change.node, change.state, 0, 0, "") for change in view.process_changes]
     events += [
-        RoleTaken(term.node, term.began_us, Role.LEADER.value, term.term, term.node, "sent leader messages")
+        RoleReported(term.node, term.began_us, Role.LEADER.value, term.term, term.node, "sent leader messages")
         for term in view.leader_terms
         if not term.ended_us
     ]

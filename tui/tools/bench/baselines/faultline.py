@@ -18,7 +18,7 @@ from cluster.net.framing import FrameSplitter
 from cluster.node.listener import set_nodelay
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import Batch, NodeSpec
-from cluster.telemetry.events import RoleTaken
+from cluster.telemetry.events import RoleReported
 from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, encode_requests, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
@@ -110,7 +110,7 @@ class _Listener(asyncio.Protocol):
         for body in bodies:
             message = wire.CONTROL.decode_body(body)
             for event in message.events if isinstance(message, Batch) else ():
-                if isinstance(event, RoleTaken) and event.role == "leader" and not self._leader_found.done():
+                if isinstance(event, RoleReported) and event.role == "leader" and not self._leader_found.done():
                     self._leader_found.set_result(event.node)
 
 

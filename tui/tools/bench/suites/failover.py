@@ -20,7 +20,7 @@ from cluster.core.types import MS, SECOND, Micros
 from cluster.node.process import loop_factory
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
-from cluster.telemetry.events import Event, FaultBegan, RoleTaken
+from cluster.telemetry.events import Event, FaultBegan, RoleReported
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.lab import BenchLab
@@ -149,7 +149,7 @@ class _Stopwatch:
     def on_event(self, event: Event) -> None:
         if isinstance(event, FaultBegan):
             self._lost_us = event.at_us
-        elif isinstance(event, RoleTaken) and event.role == "leader" and event.term > self._term:
+        elif isinstance(event, RoleReported) and event.role == "leader" and event.term > self._term:
             if self._lost_us is not None and self.took_us is None:
                 self.took_us = event.at_us - self._lost_us
             self._term = max(self._term, event.term)

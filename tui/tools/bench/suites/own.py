@@ -52,7 +52,7 @@ async def _run(mode: str, nodes: int, rate: float, for_us: Micros) -> _Run:
         LabSpec(
             nodes=nodes,
             members=names,
-            founders=names,
+            initial_voters=names,
             workload_rate=rate,
             clients=1,
             preloads=("cluster.router.process",),

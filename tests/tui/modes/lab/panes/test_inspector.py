@@ -78,7 +78,7 @@ def test_disk_clock_and_warnings_are_shown() -> None:
     events = [
         sample.replace(state, disk_busy_us=900_000, fsync_us=12_000, skew_us=-500_000, proposals_waiting=1),
         sample.e.PlanChanged(view.now_us, plan, (sample.names(5),)),
-        sample.e.NodeComplaint("n2", view.now_us, "a wrong secret"),
+        sample.e.NodeWarning("n2", view.now_us, "a wrong secret"),
         sample.e.ClockGap("n2", view.now_us, 3_000_000),
     ]
     text = told(fold_all(view, events), "n2")
@@ -106,14 +106,16 @@ def event_rows(view: ClusterView, node: str, kind: str) -> list[str]:
 def test_suspicions_by_other_nodes_are_listed_in_one_row() -> None:
     view = sample.fifty()
     observers = [node for node in view.nodes if node != "n1"]
-    view = fold_all(view, [sample.e.Verdict(node, view.now_us, "n1", True, 81, "akka", 450_000) for node in observers])
+    view = fold_all(
+        view, [sample.e.SuspicionChanged(node, view.now_us, "n1", True, 81, "akka", 450_000) for node in observers]
+    )
     (row,) = event_rows(view, "n1", "SUSPECT")
     assert "n2, n3, n4 and 46 more: " in row
 
 
 def test_suspicion_between_other_nodes_is_not_listed() -> None:
     view = sample.fifty()
-    view = fold(view, sample.e.Verdict("n2", view.now_us, "n10", True, 81, "akka", 450_000))
+    view = fold(view, sample.e.SuspicionChanged("n2", view.now_us, "n10", True, 81, "akka", 450_000))
     assert [len(event_rows(view, node, "SUSPECT")) for node in ("n1", "n2", "n10")] == [0, 1, 1]
 
 

@@ -48,19 +48,19 @@ def test_selection_is_stable_as_events_arrive() -> None:
     view = sample.split_brain()
     ui = moved(view, UiState(), -12)
     before = events.rows(view, ui, 118, 8)
-    more = fold_all(view, [e.NodeComplaint("n1", view.now_us + number, f"garbage {number}") for number in range(5)])
+    more = fold_all(view, [e.NodeWarning("n1", view.now_us + number, f"garbage {number}") for number in range(5)])
     assert events.rows(more, ui, 118, 8) == before
 
 
 def test_simultaneous_lines_are_selectable() -> None:
     view = sample.healthy()
-    view = fold_all(view, [e.NodeComplaint("n1", view.now_us, what) for what in ("one", "two", "three")])
+    view = fold_all(view, [e.NodeWarning("n1", view.now_us, what) for what in ("one", "two", "three")])
     seen = [marked(view, moved(view, UiState(), *[-1] * steps))[0].split()[-1] for steps in (1, 2, 3)]
     assert seen == ["three", "two", "one"]
 
 
 def test_selection_returns_when_filter_is_cleared() -> None:
-    view = fold(sample.split_brain(), e.NodeComplaint("n1", sample.ZERO, "garbage"))
+    view = fold(sample.split_brain(), e.NodeWarning("n1", sample.ZERO, "garbage"))
     ui = moved(view, UiState(), -3)
     hidden = r.reduce(ui, r.FilterChanged("LEADER"))
     assert "LEADER" in marked(view, hidden)[0]

@@ -89,7 +89,7 @@ def test_lagging_follower_is_named_after_faults_end() -> None:
 
 
 def test_lost_writes_precede_other_violations() -> None:
-    lights = [e.LightChanged(1, name, "violated", f"why {name}", 3) for name in ("linearizable", "acked")]
+    lights = [e.CheckStatusChanged(1, name, "violated", f"why {name}", 3) for name in ("linearizable", "acked")]
     assert narrator.sentence(fold_all(views.split_brain(), lights))[0] == "Data loss: why acked"
 
 

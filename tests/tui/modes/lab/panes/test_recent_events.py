@@ -21,8 +21,8 @@ def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
     return fold_all(
         view,
         [
-            e.RoleTaken("n2", at_us, "leader", 9, "n2", "votes of n1 n2 n5"),
-            e.RoleTaken("n3", at_us + after_us, "follower", 8, None, "no majority answered for 300 ms"),
+            e.RoleReported("n2", at_us, "leader", 9, "n2", "votes of n1 n2 n5"),
+            e.RoleReported("n3", at_us + after_us, "follower", 8, None, "no majority answered for 300 ms"),
         ],
     )
 
@@ -46,7 +46,7 @@ def test_duration_is_independent_of_pace() -> None:
 def test_gap_is_reported_after_election() -> None:
     view = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "down", 0, 1, "SIGKILL")])
     assert describe_recent_leader_change(view) == ""
-    view = fold_all(view, [e.RoleTaken("n5", views.NOW + 210 * MS, "leader", 9, "n5", "votes")])
+    view = fold_all(view, [e.RoleReported("n5", views.NOW + 210 * MS, "leader", 9, "n5", "votes")])
     assert describe_recent_leader_change(view) == "no leader for 210 ms; n5 elected in term 9"
 
 
@@ -65,7 +65,7 @@ def test_paused_leader_is_not_an_overlap() -> None:
 
 def test_vote_waiting_for_disk_is_labelled() -> None:
     """Raft sends a vote only once it is durable. Showing it as sent at once would look like a violation."""
-    vote = e.VoteGiven("n4", views.NOW, "n2", 9, False, True, "")
+    vote = e.VoteReported("n4", views.NOW, "n2", 9, False, True, "")
     hung = fold_all(
         views.healthy(), [e.FaultBegan(views.NOW, 7, "disk", "disk n4 hang", "disk n4 hang", ("n4",), 0, "you"), vote]
     )

@@ -57,7 +57,7 @@ def test_dropped_part_is_not_replaced_by_less_important_one() -> None:
 def test_long_form_does_not_displace_other_parts() -> None:
     view = sample.healthy()
     assert view.lab is not None
-    broken = replace(view, lab=replace(view.lab, mistakes=("ack_before_fsync",)))
+    broken = replace(view, lab=replace(view.lab, injected_bugs=("ack_before_fsync",)))
     narrow, wide = (lines(title.rows(broken, ui_state(recording=True), width, 1))[0] for width in (80, 160))
     assert all(part in narrow for part in ("● REC", "ARMED", "no faults", "1 bug"))
     assert "injected bug: ack_before_fsync" in wide

@@ -53,7 +53,7 @@ def test_no_side_of_a_cut_has_a_quorum() -> None:
     state = view.nodes["n3"].state
     assert state is not None
     resigned = sample.replace(state, role="follower", leader=None, progress=(), quorum_age_us=-1)
-    resigns = sample.e.RoleTaken("n3", now, "follower", 8, None, "hears no quorum")
+    resigns = sample.e.RoleReported("n3", now, "follower", 8, None, "hears no quorum")
     text = told(fold_all(view, [*sample.cut(now, 1, *sides), resigned, resigns, sample.e.Heartbeat(now + SECOND, 1)]))
     assert "2 on side A, 2 on side B and 1 on side C; a quorum is 3 of 5." in text
 
@@ -64,8 +64,8 @@ def test_election_names_candidate_and_rejections() -> None:
     events = [
         sample.e.ProcessChanged(now, "n3", "down", 1, 1, "SIGKILL"),
         sample.state("n1", now + SECOND, 5, role="candidate", term=9, vote="n1", leader=None),
-        sample.e.VoteGiven("n2", now + SECOND, "n1", 9, False, True, "fine"),
-        sample.e.VoteGiven("n4", now + SECOND, "n1", 9, False, False, "my log is newer"),
+        sample.e.VoteReported("n2", now + SECOND, "n1", 9, False, True, "fine"),
+        sample.e.VoteReported("n4", now + SECOND, "n1", 9, False, False, "my log is newer"),
     ]
     text = told(fold_all(view, events))
     assert "n1, n2, n4 and n5 can elect a leader: 4 of 5 voters are connected, 3 needed." in text
@@ -145,7 +145,7 @@ def test_rejections_are_grouped_newest_first() -> None:
     view = sample.healthy()
     now = view.now_us
     events: list[sample.e.Event] = [
-        sample.e.VoteGiven(
+        sample.e.VoteReported(
             "n2",
             now - 2 * SECOND,
             "n1",
@@ -155,7 +155,7 @@ def test_rejections_are_grouped_newest_first() -> None:
             "n3 leads: heard 20 ms ago",
             VoteReason(VoteRule.LEADER_LEASE, "n3", age_ms=20),
         ),
-        sample.e.VoteGiven(
+        sample.e.VoteReported(
             "n2",
             now - SECOND,
             "n1",
@@ -165,8 +165,8 @@ def test_rejections_are_grouped_newest_first() -> None:
             "n3 leads: heard 30 ms ago",
             VoteReason(VoteRule.LEADER_LEASE, "n3", age_ms=30),
         ),
-        sample.e.VoteGiven("n4", now - 500 * MS, "n1", 9, False, False, "I voted for n5 in term 9"),
-        sample.e.VoteGiven("n5", now - 400 * MS, "n1", 9, False, True, "fine"),
+        sample.e.VoteReported("n4", now - 500 * MS, "n1", 9, False, False, "I voted for n5 in term 9"),
+        sample.e.VoteReported("n5", now - 400 * MS, "n1", 9, False, True, "fine"),
     ]
     rows = lines(why.rows(fold_all(view, events), UiState(), 120, 9))
     assert rows[0].startswith("No problems: n3 is the leader in term 8")
@@ -179,14 +179,14 @@ def test_rejections_are_grouped_newest_first() -> None:
 
 def test_old_rejections_are_omitted() -> None:
     view = sample.healthy()
-    refused = sample.e.VoteGiven("n2", view.now_us - why.REJECTION_AGE_MAX_US - 1, "n1", 9, True, False, "n3 leads")
+    refused = sample.e.VoteReported("n2", view.now_us - why.REJECTION_AGE_MAX_US - 1, "n1", 9, True, False, "n3 leads")
     assert told(fold(view, refused)).startswith("No problems")
 
 
 def test_rejections_with_same_reason_share_a_line() -> None:
     view = sample.healthy()
     refused = [
-        sample.e.VoteGiven(node, view.now_us, "n4", 9, False, False, "I voted for n1 in term 9")
+        sample.e.VoteReported(node, view.now_us, "n4", 9, False, False, "I voted for n1 in term 9")
         for node in ("n2", "n5", "n1")
     ]
     assert "0 ms ago: n2, n5 and n1 rejected n4's vote request for term 9: “I voted for n1 in term 9”" in told(

@@ -103,7 +103,11 @@ def _command_text(fault: FaultBegan, available: int) -> str:
 def _details(view: ClusterView, number: int, width: int) -> list[Row]:
     """Describe the selected fault: its targets, the command as entered, and how it ends."""
     fault = view.faults[number].fault
-    entered_as = f". Entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
+    entered_as = (
+        f". Entered as “{fault.requested_text}”"
+        if display_command(fault.requested_text) != display_command(fault.text)
+        else ""
+    )
     affected = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
     text = f"{affected}{entered_as}. {_how_it_ends(view, fault)}"
     return wrap_to_rows(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)
@@ -130,7 +134,7 @@ def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Ro
     fault = past.fault
     shape, plain, _ = FAULT_GLYPHS.get(fault.kind, ("!", "!", "warn"))
     zero_us = view.lab.at_us if view.lab is not None else 0
-    ended = f"{display_end_reason(past.why)} at {clock(past.ended_us, zero_us)}"
+    ended = f"{display_end_reason(past.reason)} at {clock(past.ended_us, zero_us)}"
     tail = f"{ended} after {duration(past.ended_us - fault.at_us)}"
     residue = f", {past.residue}" if past.residue else ""
     # Truncate the command rather than the outcome: the fault id leads to the full command.

@@ -109,7 +109,7 @@ def build_wave(view: ClusterView, rumour: Rumour) -> Wave:
     for report in rumour.learned:
         late = report.at_us - rumour.began_us
         number = 0 if report.node == rumour.origin else max(1, -(-late // interval))
-        learned.setdefault(report.node, (number, report.teller))
+        learned.setdefault(report.node, (number, report.sender))
     blocked = {link.lease for link in view.plan.links if link.cut}
     began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)

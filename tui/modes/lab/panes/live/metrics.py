@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from cluster.commands import display_command
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.events import LightChanged
+from cluster.telemetry.events import CheckStatusChanged
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import remaining_us
@@ -148,7 +148,7 @@ def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> li
         mark, style = marks[check.state]
         if len(lines) >= max_rows - 1 > 0 and index < len(failing) - 1:
             return [*lines, ((f" {mark} and {len(failing) - index} more (press 6 to list)", style),)]
-        status = f"{display_check(check.light)} {check.state}"
+        status = f"{display_check(check.check_name)} {check.state}"
         detail = f"{status}: {describe_check(check)}"
         rows_max = 2 if spare > 0 or not index else 1
         if rows_max == 1 and len(detail) > width - 4:
@@ -159,17 +159,19 @@ def _check_rows(view: ClusterView, ui: UiState, width: int, max_rows: int) -> li
     return [*lines, *_passing_checks(view, ui, width, max_rows - len(lines))]
 
 
-def _client_visible_first(checks: Iterable[LightChanged]) -> list[LightChanged]:
+def _client_visible_first(checks: Iterable[CheckStatusChanged]) -> list[CheckStatusChanged]:
     """Sort client-visible checks first, and keep the others in reported order."""
     return sorted(
         checks,
-        key=lambda check: _CLIENT_VISIBLE_CHECKS.index(check.light) if check.light in _CLIENT_VISIBLE_CHECKS else 9,
+        key=lambda check: (
+            _CLIENT_VISIBLE_CHECKS.index(check.check_name) if check.check_name in _CLIENT_VISIBLE_CHECKS else 9
+        ),
     )
 
 
 def _passing_checks(view: ClusterView, ui: UiState, width: int, max_rows: int) -> list[Row]:
     """Return the number of passing checks, with a breakdown if it fits in `max_rows` rows."""
-    passing = {check.light for check in view.checks.values() if check.state == "ok"}
+    passing = {check.check_name for check in view.checks.values() if check.state == "ok"}
     if not passing or max_rows < 1:
         return []
     invariants = len(passing - {*_CLIENT_VISIBLE_CHECKS})

@@ -292,7 +292,7 @@ def _fault_column(
         name = label.split()[-1] if ui.ascii else label
         spans += [(f"{name} ", "warn"), *remaining, (f"#{fault.id} ", "warn")]
     if node.process == "down" and not faults:
-        spans.append((node.why, "dead"))
+        spans.append((node.reason, "dead"))
     if step := pending_membership_step(view, node.node):
         spans.append((f"{step} ", "warn"))
     return spans

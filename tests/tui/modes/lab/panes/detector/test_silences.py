@@ -30,7 +30,7 @@ def test_computed_convictions_are_those_that_real_nodes_reported() -> None:
     reported = sorted(
         (event.node, event.subject, event.detector, event.at_us)
         for event in events
-        if isinstance(event, e.Shadow) or (isinstance(event, e.Verdict) and event.convicted)
+        if isinstance(event, e.ShadowSuspicion) or (isinstance(event, e.SuspicionChanged) and event.convicted)
     )
     computed = sorted(
         (*pair, detector, convicted.at_us)

@@ -61,14 +61,14 @@ def test_selected_entry_is_centred_and_newer_entries_are_counted() -> None:
 
 def test_heading_reports_dropped_events() -> None:
     view = sample.healthy()
-    many = [sample.e.NodeComplaint("n1", view.now_us, f"garbage {number}") for number in range(LOG_LINES_MAX)]
+    many = [sample.e.NodeWarning("n1", view.now_us, f"garbage {number}") for number in range(LOG_LINES_MAX)]
     text = lines(journal.rows(fold_all(view, many), UiState(), 80, 5))
     assert text[0] == f" {format_number(view.log_total + LOG_LINES_MAX)} events, 1 000 retained (recent and key events)"
 
 
 def test_on_a_small_terminal_the_heading_is_shorter_not_cut() -> None:
     view = sample.healthy()
-    view = fold_all(view, [sample.e.NodeComplaint("n1", view.now_us, "garbage") for _ in range(2 * LOG_LINES_MAX)])
+    view = fold_all(view, [sample.e.NodeWarning("n1", view.now_us, "garbage") for _ in range(2 * LOG_LINES_MAX)])
     kept = f" {format_number(view.log_total)} events, 1 000 retained"
     assert lines(journal.rows(view, UiState(), 118, 12))[0] == f"{kept} (recent and key events), similar events grouped"
     assert lines(journal.rows(view, UiState(), 70, 12))[0] == f"{kept} (recent and key events)"
@@ -91,7 +91,7 @@ def test_last_command_and_response_are_shown() -> None:
 def test_grouped_entry_shows_nodes_count_and_duration() -> None:
     view = sample.healthy()
     asked = [
-        sample.e.VoteGiven(node, view.now_us + place * 150_000, "n9", 7, granted=True, pre=True, reason="")
+        sample.e.VoteReported(node, view.now_us + place * 150_000, "n9", 7, granted=True, pre=True, reason="")
         for place, node in enumerate(("n1", "n2", "n3") * 4)
     ]
     text = lines(journal.rows(fold_all(view, asked), UiState(), 118, 12))

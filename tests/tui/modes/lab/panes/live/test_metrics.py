@@ -47,7 +47,7 @@ def _judged(*violated: str) -> ClusterView:
         [
             counted,
             *[
-                e.LightChanged(NOW, light, "violated", f"{light} has evidence that takes more than one row", 9)
+                e.CheckStatusChanged(NOW, light, "violated", f"{light} has evidence that takes more than one row", 9)
                 for light in violated
             ],
         ],

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.raft.membership import Membership
-from cluster.telemetry.events import GroupChanged
+from cluster.telemetry.events import MembershipReported
 from cluster.telemetry.view import EMPTY
 from tests.tui import sample_views as views
 from tests.tui.builders import ui_state
@@ -28,7 +28,7 @@ from tui.state import UiState
     ],
 )
 def test_pending_membership_change_is_shown(group: Membership, committed: bool, steps: tuple[str, str]) -> None:
-    view = replace(EMPTY, group=GroupChanged("n1", 1, 5, 1, group, committed))
+    view = replace(EMPTY, group=MembershipReported("n1", 1, 5, 1, group, committed))
     assert (pending_membership_step(view, "n1"), pending_membership_step(view, "n2")) == steps
 
 

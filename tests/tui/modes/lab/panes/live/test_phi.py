@@ -27,12 +27,12 @@ def test_suspected_cell_has_a_distinct_glyph(shapes: tuple[str, ...], phi_tenths
     ids=["cleared", "over"],
 )
 def test_past_verdict_shows_its_age(convicted: bool, told: str) -> None:
-    verdict = e.Verdict("n2", NOW - 12 * SECOND, "n1", convicted, 81, "akka", 450_000)
+    verdict = e.SuspicionChanged("n2", NOW - 12 * SECOND, "n1", convicted, 81, "akka", 450_000)
     assert told in [line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))]
 
 
 def test_current_suspicion_has_no_age() -> None:
-    verdict = e.Verdict("n2", NOW, "n1", True, 81, "akka", 450_000)
+    verdict = e.SuspicionChanged("n2", NOW, "n1", True, 81, "akka", 450_000)
     assert "n2 suspects n1: false suspicion" in [
         line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))
     ]
@@ -55,7 +55,7 @@ def test_verdict_newer_than_report_is_applied(convicted: bool) -> None:
     assert state is not None
     before = {"phi_tenths": 50, "countdown_us": 200_000} if convicted else {"phi_tenths": 90, "countdown_us": 0}
     beliefs = tuple(replace(b, **before) if b.node == "n1" else b for b in state.beliefs)
-    verdict = e.Verdict("n2", view.now_us + 1, "n1", convicted, 81, "akka", 450_000)
+    verdict = e.SuspicionChanged("n2", view.now_us + 1, "n1", convicted, 81, "akka", 450_000)
     told = "\n".join(
         lines(rows(fold_all(view, [replace(state, at_us=view.now_us, beliefs=beliefs), verdict]), UiState(), 60, 16))
     )

@@ -18,7 +18,7 @@ def reigned(*spans: tuple[str, int, int]) -> ClusterView:
     for term, (node, began, ended) in enumerate(spans, 1):
         events.append(sample.became_leader(ZERO + began * MS, node, term))
         if ended:
-            events.append(sample.e.RoleTaken(node, ZERO + ended * MS, "follower", term, None, "higher term"))
+            events.append(sample.e.RoleReported(node, ZERO + ended * MS, "follower", term, None, "higher term"))
     return fold_all(EMPTY, [*events, sample.e.Heartbeat(ZERO + 60 * SECOND, 1)])
 
 
