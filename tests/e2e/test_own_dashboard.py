@@ -42,7 +42,7 @@ def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(termina
         "100",
         "--record",
         recording,
-        XDG_STATE_HOME=str(runtime),
+        XDG_STATE_HOME=str(runtime / "state"),
     )
     terminal.until("No active faults", "n0 started", r"\d\d of \d+ operations ok")
     terminal.press("i")
@@ -62,5 +62,5 @@ def test_dropped_message_is_explained_and_quitting_runs_the_final_checks(termina
 
 @pytest.mark.exhaustive
 def test_startup_failure_restores_the_terminal_and_names_the_cause(terminal, runtime):
-    terminal.start("own", *NODE, "import", "-n", "1", XDG_STATE_HOME=str(runtime))
+    terminal.start("own", *NODE, "import", "-n", "1", XDG_STATE_HOME=str(runtime / "state"))
     assert "n0 exited with status 1 during init: ModuleNotFoundError" in terminal.wait_for_exit()
