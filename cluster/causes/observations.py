@@ -41,7 +41,7 @@ def sent_claims(protocols: ProtocolSet, turn: Turn) -> list[claims.MessagesSent]
     """List the messages that a turn sent, except background traffic. Equal messages share one claim."""
     groups: dict[MessageSummary, list[MessageSummary]] = {}
     for sent in turn.sent:
-        if sent.kind not in protocols.background_kinds:
+        if sent.kind not in protocols.background_kinds and not turn.is_edit:
             summary = summarize(protocols, sent)
             groups.setdefault(replace(summary, id=0, receiver=""), []).append(summary)
     return [

@@ -49,6 +49,12 @@ def message_details(message: MessageSummary) -> str:
 
 
 @singledispatch
+def pending_state(message: MessageSummary) -> str:
+    """Return the state of a message that is neither received nor lost."""
+    return "still in flight"
+
+
+@singledispatch
 def effect_phrases(effects: claims.Effects | None) -> list[str]:
     """Return one predicate for each effect of a turn, such as `follows n2`."""
     return []
@@ -178,7 +184,7 @@ def _message_lost(claim: claims.MessageLost) -> str:
 
 @render.register
 def _message_pending(claim: claims.MessagePending) -> str:
-    return f"{_route(claim.message)} is still in flight at step {claim.until}"
+    return f"{_route(claim.message)} is {pending_state(claim.message)} at step {claim.until}"
 
 
 def losses_text(losses: claims.Losses, route: str) -> str:

@@ -128,7 +128,8 @@ def why_message(trace: RunTrace, number: int) -> list[Claim]:
     sent = claims.MessagesSent(
         sender.step, (summarize(trace.protocols, delivery.sent),), after_write=sender.input_kind == DISK
     )
-    return shorten_chain([outcome, *faults, sent, *causes_back(trace, turn_that_decided(trace, delivery.sent, sender))])
+    causes = causes_back(trace, turn_that_decided(trace, delivery.sent, sender))
+    return shorten_chain([outcome, *faults, *([] if sender.is_edit else [sent]), *causes])
 
 
 def why_step(trace: RunTrace, step: int) -> list[Claim]:

@@ -30,7 +30,7 @@ from cluster.core.raft.ready import Froze, Persisted, RaftEvent, RoleChanged, Ti
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import CheckStatusChanged, FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.gossip_trace import GossipTraceReport
-from cluster.telemetry.observed import Delivered, ObservedInput, ObservedMessage
+from cluster.telemetry.observed import Delivered, Emitted, ObservedInput, ObservedMessage
 
 Value = int | str | None
 TraceReport = RaftEvent | GossipTraceReport
@@ -201,6 +201,11 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     def sender(self) -> NodeId:
         """The sender of the input message, or "" if the input is not a message."""
         return self.input.sender if isinstance(self.input, FromPeer | FromGossip | Delivered) else ""
+
+    @property
+    def is_edit(self) -> bool:
+        """Whether `sent` holds a message as an operator changed it, which the node did not send in that form."""
+        return isinstance(self.input, Emitted) and self.input.is_edit
 
     @property
     def is_observed(self) -> bool:

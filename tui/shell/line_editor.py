@@ -81,7 +81,8 @@ def _complete(prompt: Prompt, offers: Sequence[str]) -> Prompt:
     """Expand the line to the only completion, or to the common prefix of several."""
     if not offers:
         return prompt
-    value = f"{offers[0]} " if len(offers) == 1 else max(_common_prefix(offers), prompt.value, key=len)
+    is_complete_word = len(offers) == 1 and not offers[0].endswith("=")
+    value = f"{offers[0]} " if is_complete_word else max(_common_prefix(offers), prompt.value, key=len)
     return _with_value(prompt, value, len(value))
 
 

@@ -3,7 +3,15 @@
 from __future__ import annotations
 
 from cluster.causes.own.claims import FaultDropped, Leadership, NodeObserved, Origin, RawSummary, RoleEvidence
-from cluster.causes.rendering import counted, effect_phrases, effects_text, input_text, message_details, render
+from cluster.causes.rendering import (
+    counted,
+    effect_phrases,
+    effects_text,
+    input_text,
+    message_details,
+    pending_state,
+    render,
+)
 from cluster.commands import display_command
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
@@ -23,6 +31,11 @@ def describe_leadership(turn: Turn) -> str:
 @message_details.register
 def _raw_details(message: RawSummary) -> str:
     return f"{message.body}, manual" if message.is_manual else message.body
+
+
+@pending_state.register
+def _raw_pending_state(message: RawSummary) -> str:
+    return "not delivered yet"  # it may be held or in flight
 
 
 @effect_phrases.register
@@ -46,7 +59,7 @@ def _origin(input: Origin, node: NodeId) -> str:
         case "timer":
             return f"{input.sender} sends {message} without recent input, presumably on a timer"
         case "edit":
-            return f"an operator edits {message}"
+            return f"an operator edits {message}, which {input.sender} sent"
         case "manual":
             return f"an operator sends {message}" + (f", a copy of m{input.cause}" if input.cause else "")
         case "duplicate":

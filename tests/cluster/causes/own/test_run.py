@@ -97,6 +97,14 @@ def test_leadership_is_traced_through_an_edit_to_the_vote_request():
     assert (edit.input.kind, requested.selected_message, timer.input.kind) == ("edit", request, "timer")
 
 
+def test_edited_body_is_not_attributed_to_the_sender():
+    lab = SampleLab()
+    number = lab.send("n0", "n1", {"type": "vote", "term": 1}, HELD)
+    lab.change(number, HELD, body='{"type":"vote","term":9}')
+    pending, edit = (reason.claim for reason in ask(lab, f"why m{number}").reasons)
+    assert (type(pending), edit.input.kind) == (claims.MessagePending, "edit")
+
+
 def test_freeze_is_not_drawn_as_a_pause_and_a_restart_ends_leadership():
     lab = SampleLab()
     lab.elect("n0", 1)

@@ -144,14 +144,19 @@ async def test_keys_apply_to_the_selected_held_message_while_rows_are_added():
         await user.until(lambda: "ping" in user.text("diagram"))
         assert user.selected == second
         assert "r Deliver" in user.text("keys")
-        await user.press("E", "tab", "enter", "l", "enter", "plus", "d", "r", "R", "s", "b", "enter")
+        await user.press("E", "tab", '"7"', "enter", "l", "enter", "plus", "d", "r", "R", "s", "b", "enter")
         assert user.session.submitted == [
-            *("edit m2 term=2", "delay m2 500ms", "dup m2", "drop m2", "deliver m2", "deliver all", "step"),
+            *("edit m2 term=7", "delay m2 500ms", "dup m2", "drop m2", "deliver m2", "deliver all", "step"),
             "break on vote from n0 to n1",
         ]
         user.session.emit(traffic.Intervened(lab.now_us, "deliver m2", "me"), lab.change(second, DELIVERED))
         await user.until(lambda: user.selected == first)
-        await user.press("up", "d")
+        lab.change(first, DELIVERED)
+        lab.send("n1", "n2", {"type": "pong"})
+        user.session.emit(traffic.Intervened(lab.now_us, "deliver m1", "me"), *lab.events[-2:])
+        await user.until(lambda: "pong" in user.text("diagram"))
+        assert user.selected == first
+        await user.press("d")
         assert "not held" in user.text("narrator")
 
 

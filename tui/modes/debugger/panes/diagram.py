@@ -161,7 +161,7 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, 
         step = step_by_node.get(node, row.step if row.kind != FOLD else row.last)
         line.put(x, *lifelines.node_at_step(trace, node, step).line)
     if row.kind == FAULT:
-        _draw_fault(line, row, width)
+        _draw_fault(line, trace, row, width)
     elif row.kind == FOLD:
         _draw_fold(line, trace, row, layout, width)
     elif row.kind == NOTE:
@@ -173,14 +173,18 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, 
     return line.row(_MARK_CELL + 1)
 
 
-def _draw_fault(line: Line, row: DiagramRow, width: int) -> None:
+def _draw_fault(line: Line, trace: RunTrace, row: DiagramRow, width: int) -> None:
     begins = any(
         isinstance(external.event, FaultBegan) or getattr(external.event, "state", "up") != "up"
         for external in row.events
     )
     line.put(_GUTTER, "━" * (width - _GUTTER), "cut" if begins else "line")
     style = "bad" if is_violation_row(row) else "warn" if begins else "text"
-    line.put(_GUTTER + 2, f" {labels.faults_and_changes(row.events)} "[: width - _GUTTER - 3], style)
+    label = f" {labels.faults_and_changes(row.events)} "
+    room = width - _GUTTER - 3
+    if len(label) > room and trace.protocols.is_observed:  # the evidence lists values, and half of one misleads
+        label = f"{label[: room - 2].rpartition(' ')[0]} … "
+    line.put(_GUTTER + 2, label[:room], style)
 
 
 def _draw_fold(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, width: int) -> None:

@@ -142,8 +142,8 @@ class OwnTimelineController(DebuggerController):
         if commands.is_query(text) or not self._view.is_live:
             return commands.complete_query(text, branch)
         queries = commands.complete_query(text, branch) if " " not in text else []
-        own = (*commands.complete_message_type(text, branch), *self._complete_edit(text))
-        return (*queries, *own, *self._lab.complete_command(text))
+        fields = [f"{line.partition('=')[0]}=" for line in self._complete_edit(text)]
+        return (*queries, *commands.complete_message_type(text, branch), *fields, *self._lab.complete_command(text))
 
     def _complete_edit(self, text: str) -> list[str]:
         """Complete `edit ID FIELD` with the selected message's fields and their current values."""

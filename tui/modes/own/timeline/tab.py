@@ -67,7 +67,7 @@ class OwnTimelineTab(TimelineTab):
         """Return the selection for the redrawn view. Waiting messages are the last rows, so their indexes change.
 
         A selected waiting message stays selected. Once it is gone, or if the selection follows the newest row, select
-        the message at the breakpoint, else the oldest waiting one, else the newest row.
+        the message at the breakpoint, else the oldest waiting one, else its own delivery or loss, else the newest row.
         """
         old = self._store.get(DebugView)
         ui = self._store.ui
@@ -81,6 +81,10 @@ class OwnTimelineTab(TimelineTab):
             return state
         waiting = {number: index for index, each in enumerate(rows) if each.kind == HELD for number in each.messages}
         if not waiting:
+            handled = selection.message(old, ui) if was_waiting else 0
+            index = selection.index_rows(new.branch, state.expanded_folds).of_message.get(handled)
+            if index is not None:
+                return replace(state, row=index, message=handled, step=0)
             return replace(state, row=max(0, len(rows) - 1), message=0, step=new.branch.steps)
         preferred = (selection.message(old, ui), self._store.view.traffic.interception.stopped_at)
         number = next((number for number in preferred if number in waiting), min(waiting))
