@@ -123,7 +123,7 @@ class DrillAction(msgspec.Struct, frozen=True):
 
 
 def is_basic_script(script: Sequence[DrillAction]) -> bool:
-    """Return whether a script uses only the commands that existed under scoring rules 1."""
+    """Return whether a script uses only the commands that existed in version 1 of the scoring rules."""
     return bool(script) and not any(
         action.verb in (Verb.UNPIN, Verb.DETAIL, Verb.SEVERITY, Verb.UPDATE)
         or (action.verb == Verb.PIN and not re.fullmatch(_LOG_FILE, action.argument))
@@ -153,11 +153,11 @@ def command_name(word: str) -> str:
 
 
 def parse_drill_script(
-    text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former: Sequence[Choice] = ()
+    text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice], former_choices: Sequence[Choice] = ()
 ) -> tuple[DrillAction, ...]:
     """Parse the script `name`. Raise `UsageError` with one line per invalid command.
 
-    `former` holds the root causes that earlier releases offered (`Plan.former_choices`), which a script may still name.
+    `former_choices` holds the root causes that earlier faultline versions offered, which a script may still name.
     The actions are sorted by `at_s`. It is 0 for `batch N` actions, so they stay at the front, in file order.
     """
     actions = list[DrillAction]()
@@ -166,7 +166,7 @@ def parse_drill_script(
         command = _COMMENT.sub("", line)
         if command.strip():
             try:
-                actions.append(parse_action(command, spec, choices, scripted=True, former=former))
+                actions.append(parse_action(command, spec, choices, scripted=True, former_choices=former_choices))
             except InvalidAction as error:
                 errors.append(f"{name}:{number}:{error.column}: {error}")
     if errors:
@@ -175,7 +175,12 @@ def parse_drill_script(
 
 
 def parse_action(
-    line: str, spec: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False, former: Sequence[Choice] = ()
+    line: str,
+    spec: IncidentSpec,
+    choices: Sequence[Choice],
+    *,
+    scripted: bool = False,
+    former_choices: Sequence[Choice] = (),
 ) -> DrillAction:
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _LINE.match(line)
@@ -191,7 +196,7 @@ def parse_action(
         at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
         part = "rest"
         if verb == Verb.DIAGNOSE:
-            choice = _select_choice(match["rest"] or "", choices, former, scripted=scripted)
+            choice = _select_choice(match["rest"] or "", choices, former_choices, scripted=scripted)
             return DrillAction(verb, choice.text, at_s, batch, choice.id)
         rest = match["rest"] or ""
         if _SEVERITY_COMMAND.fullmatch(match["verb"]):  # `sev2` is both the command and its argument
@@ -238,7 +243,7 @@ def _parse_pin(rest: str, spec: IncidentSpec) -> str:
     return f"{file} {phrase}".strip()
 
 
-def _select_choice(rest: str, choices: Sequence[Choice], former: Sequence[Choice], *, scripted: bool) -> Choice:
+def _select_choice(rest: str, choices: Sequence[Choice], former_choices: Sequence[Choice], *, scripted: bool) -> Choice:
     """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
 
     A script may have been written before a root cause was reworded, so its phrase is matched against the former
@@ -258,10 +263,10 @@ def _select_choice(rest: str, choices: Sequence[Choice], former: Sequence[Choice
     if scripted:
         searches = [
             _match_id(phrase, choices),
-            _match_id(phrase, former),
-            *_match_former_wordings(phrase, former),
+            _match_id(phrase, former_choices),
+            *_match_former_wordings(phrase, former_choices),
             *_match_former_wordings(phrase, choices),
-            by_text or _match_text(phrase, former),
+            by_text or _match_text(phrase, former_choices),
         ]
     for matches in searches:
         if len(matches) == 1:

@@ -37,8 +37,8 @@ def list_alerts(
 class AlertMonitor:
     """Tracks one batch at a time and calls `page` for each alert that fires.
 
-    Alerts cover only the workload phase of a run, not its startup or shutdown. Every batch starts its metrics
-    from zero, so an alert keeps firing until a whole batch has ended without it.
+    Alerts cover only the workload phase of a run, not its startup or shutdown. Metrics reset with each batch,
+    but an alert clears only after a full batch completes without meeting its condition.
 
     Attributes:
         baselines: The value of each alert's metric in the last baseline batch, by metric.

@@ -38,7 +38,7 @@ INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
     " · wait (hold the next request batch and pause the scoring clock) · go (start the held batch) · leave"
 )
-_NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
+_SOCKET_NAME_TEMPLATE: Final = "faultline-drill-{uid}-{pid}-{seed}"
 _BACKLOG_MAX = 1_000
 
 
@@ -212,7 +212,7 @@ class RunningDrill(msgspec.Struct, frozen=True, order=True):
 
     @property
     def socket_name(self) -> str:
-        return _NAME.format(uid=os.getuid(), pid=self.pid, seed=self.seed)
+        return _SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=self.pid, seed=self.seed)
 
     @property
     def address(self) -> str:
@@ -223,7 +223,7 @@ class RunningDrill(msgspec.Struct, frozen=True, order=True):
 def list_running_drills() -> list[RunningDrill]:
     """Return this user's running drills, ordered by pid. Raises `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
-    found = match_named_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number))
+    found = match_named_sockets(_SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=number, seed=number))
     return sorted({RunningDrill(int(pid), int(seed)) for pid, seed in found})
 
 
@@ -244,14 +244,14 @@ class DrillClient(FramedConnection[DrillMessage]):
 
     Attributes:
         messages: The received messages, followed by None when the connection ends.
-        left: Whether this client ended the connection itself.
+        has_left: Whether this client ended the connection itself.
     """
 
     def __init__(self, role: Role) -> None:
         super().__init__(TO_CLIENT)
         self._role = role
         self.messages: asyncio.Queue[DrillMessage | None] = asyncio.Queue()
-        self.left = False
+        self.has_left = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -259,7 +259,7 @@ class DrillClient(FramedConnection[DrillMessage]):
 
     def leave(self) -> None:
         """Disconnect. The drill continues."""
-        self.left = True
+        self.has_left = True
         self.abort()
 
     def send_command(self, text: str) -> None:

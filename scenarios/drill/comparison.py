@@ -75,7 +75,7 @@ def exclusion_reason(drill: SavedDrill) -> str:
     return drill.score.unscored_reason or describe_comparability(drill)
 
 
-def family_of(drill: SavedDrill) -> str:
+def incident_family(drill: SavedDrill) -> str:
     spec = find_spec(drill)
     return spec.scenario.family if spec is not None else "unknown"
 
@@ -108,7 +108,7 @@ def _summarize(name: str, drills: Sequence[SavedDrill]) -> Summary:
     part_shares: dict[str, list[float]] = defaultdict(list)
     family_shares: dict[str, list[float]] = defaultdict(list)
     for drill in drills:
-        family_shares[family_of(drill)].append(drill.score.total / 100)
+        family_shares[incident_family(drill)].append(drill.score.total / 100)
         for part, maximum in drill.score.max_points.items():
             part_shares[PART_NAMES[part]].append(drill.score.parts[part] / maximum)
     part_percents = _mean_percents(part_shares)

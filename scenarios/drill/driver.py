@@ -42,7 +42,7 @@ class Driver(Protocol):
         """Return a context that keeps the service available for the whole drill."""
 
     async def run_batch(self, batch: Batch) -> BatchResult:
-        """Set the journal's `batch_began_s`, run the batch to its end and return its result."""
+        """Run a batch to its end and return its result. Record its start time in `Journal.batch_began_s`."""
 
     async def unmitigated_violations(self) -> int:
         """Return the number of violations in an affected batch with no mitigation applied."""

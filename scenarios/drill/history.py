@@ -196,7 +196,7 @@ def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
     found = list[SavedDrill]()
     errors = list[str]()
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
-        if is_open(path):
+        if is_active_checkpoint(path):
             continue
         try:
             found.append(read(path))
@@ -205,7 +205,7 @@ def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
     return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors
 
 
-def is_open(path: Path) -> bool:
+def is_active_checkpoint(path: Path) -> bool:
     """Return whether a file is the checkpoint of a running or resumable drill, whose answers must stay hidden."""
     return _is_in_progress(path) or _read_resumable(path) is not None
 
@@ -266,7 +266,7 @@ def _is_in_progress(path: Path) -> bool:
     return found is not None and is_running(int(found[1]))
 
 
-def due_s(drills: Sequence[SavedDrill]) -> float:
+def next_due_s(drills: Sequence[SavedDrill]) -> float:
     """Return when an incident is next due, given its drills in time order. A drill with hints is not a success."""
     successes = 0
     for drill in drills:
@@ -274,21 +274,21 @@ def due_s(drills: Sequence[SavedDrill]) -> float:
     return drills[-1].at_s + REVIEW_INTERVAL_DAYS[min(max(successes - 1, 0), len(REVIEW_INTERVAL_DAYS) - 1)] * DAY_S
 
 
-def all_due_s(drills: Sequence[SavedDrill]) -> dict[str, float]:
+def due_times_by_slug(drills: Sequence[SavedDrill]) -> dict[str, float]:
     """Return the due time of each practised incident, by slug."""
     by_slug: dict[str, list[SavedDrill]] = {}
     for drill in drills:
         if drill.has_final_score:
             by_slug.setdefault(drill.log.plan.slug, []).append(drill)
-    return {slug: due_s(past_drills) for slug, past_drills in by_slug.items()}
+    return {slug: next_due_s(past_drills) for slug, past_drills in by_slug.items()}
 
 
-def due_now(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
+def list_due_drills(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
     """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
     families = {spec.slug: spec.scenario.family for spec in specs}
     last = {drill.log.plan.slug: drill for drill in drills if drill.has_final_score}
     found: dict[str, SavedDrill] = {}
-    for slug, at_s in sorted(all_due_s(drills).items(), key=lambda item: item[1]):
+    for slug, at_s in sorted(due_times_by_slug(drills).items(), key=lambda item: item[1]):
         if at_s <= now_s:
             found.setdefault(families.get(slug, slug), last[slug])
     return [*found.values()][:DUE_MAX]
@@ -309,7 +309,7 @@ def next_due_incident(
 
     def order(spec: IncidentSpec) -> tuple[bool, bool, float]:
         past_drills = by_slug[spec.slug]
-        overdue_s = now_s - due_s(past_drills) if past_drills else 0.0
+        overdue_s = now_s - next_due_s(past_drills) if past_drills else 0.0
         return overdue_s < 0, families[spec.slug] == last_family, -overdue_s
 
     ordered = sorted(specs, key=order)

@@ -1,6 +1,7 @@
 """Expresses the customer impact of a drill's batches in the incident's business unit, such as "orders charged twice".
 
-Invariant: a count is never converted. A drill whose batches were saved without the unit is reported in violations.
+Invariant: violations are never converted to the business unit. If a drill's batches were saved without a count in that
+unit, the impact is reported in violations.
 """
 
 from __future__ import annotations
@@ -14,9 +15,9 @@ from scenarios.drill.log import SERVED_MIN, BatchResult, DrillLog
 from scenarios.spec.drill import DrillSpec
 
 
-def format_count(count: int, one: str, many: str = "") -> str:
+def format_count(count: int, singular: str, plural: str = "") -> str:
     """Format a count with its noun: `1 batch`, `1,200 batches`. The plural defaults to the singular plus "s"."""
-    return f"{count:,} {one if count == 1 else many or one + 's'}"
+    return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
 def format_duration(seconds: float) -> str:
@@ -35,8 +36,8 @@ def impacted_batches(log: DrillLog) -> list[BatchResult]:
 class ImpactMeter(msgspec.Struct, frozen=True):
     """Counts and describes impact in one unit. Without `is_business_unit`, the count is the oracle's violations."""
 
-    one: str = "violation"
-    many: str = "violations"
+    singular: str = "violation"
+    plural: str = "violations"
     is_business_unit: bool = False
 
     @classmethod
@@ -53,7 +54,7 @@ class ImpactMeter(msgspec.Struct, frozen=True):
         return sum((batch.truth.impact or 0) if self.is_business_unit else batch.violations for batch in batches)
 
     def format(self, count: int) -> str:
-        return format_count(count, self.one, self.many)
+        return format_count(count, self.singular, self.plural)
 
     def describe(self, batches: Sequence[BatchResult]) -> str:
         """Describe the impact of batches: the count, failures that the unit does not cover, and unserved requests."""

@@ -155,7 +155,7 @@ class IncidentDriver:
         )
 
     def _report_pack_error(self, outcome: Outcome) -> None:
-        """Report a failed run of a pack, which is usually a bug in its code. End a drill that has no action yet."""
+        """Report a failed run of a third-party incident (a pack). End the drill if the trainee has not acted yet."""
         message = f"{self._spec.slug}: {outcome.error}"
         if not self._journal.actions:
             raise EnvironmentFailed(message)

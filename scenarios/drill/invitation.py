@@ -16,7 +16,7 @@ import msgspec
 from cluster.runtime.platform import named_socket
 from scenarios.drill.attach import match_named_sockets
 
-_NAME: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
+_SOCKET_NAME_TEMPLATE: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
 
 
 class Invitation(msgspec.Struct, frozen=True):
@@ -31,12 +31,14 @@ class Invitation(msgspec.Struct, frozen=True):
 def publish_invitation(invitation: Invitation) -> Iterator[None]:
     """Publish the invitation for the duration of the block. Raise `OSError` if a sandbox forbids the socket."""
     fields = msgspec.structs.asdict(invitation)
-    with named_socket(_NAME.format(uid=os.getuid(), pid=os.getpid(), **fields)):
+    with named_socket(_SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=os.getpid(), **fields)):
         yield
 
 
 def list_invitations() -> list[Invitation]:
     """Return this user's open invitations, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
-    found = match_named_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number))
+    found = match_named_sockets(
+        _SOCKET_NAME_TEMPLATE.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number)
+    )
     return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, groups)) for groups in found)]

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
-from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Pause, Remark, describe_batch, recovered_since
+from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Pause, Remark, clean_streak_start_s, describe_batch
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch, Plan
 from scenarios.records.outcome import AlertFired
@@ -74,7 +74,7 @@ class Journal:
     @property
     def recovered(self) -> bool:
         """Whether enough consecutive batches were clean to resolve the incident."""
-        return recovered_since(self.affected) is not None
+        return clean_streak_start_s(self.affected) is not None
 
     @property
     def progress(self) -> str:

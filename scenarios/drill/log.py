@@ -50,7 +50,7 @@ class BatchResult(msgspec.Struct, frozen=True):
     @property
     def clean(self) -> bool:
         """Whether the batch had no violations and served enough requests. Stopping the service is not a fix."""
-        return self.served >= SERVED_MIN and self.no_impact
+        return self.served >= SERVED_MIN and self.has_no_impact
 
     @property
     def unserved(self) -> float:
@@ -58,7 +58,7 @@ class BatchResult(msgspec.Struct, frozen=True):
         return 0.0 if self.served >= SERVED_MIN else 1 - self.served
 
     @property
-    def no_impact(self) -> bool:
+    def has_no_impact(self) -> bool:
         """Whether the verdict shows no impact. VACUOUS counts, because removing the incident's trigger mitigates it."""
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
@@ -141,7 +141,7 @@ class Rubric(msgspec.Struct, frozen=True):
 
     Attributes:
         ack_target_s: The incident's target time to acknowledge, before `DrillLog.target_multiplier` is applied.
-        recovery_target_s: Its target time to recover, likewise.
+        recovery_target_s: The incident's target time to recover, also before the multiplier is applied.
         detail_question: The question that completes the diagnosis; empty if this drill asks none.
         fixes: The known sets of changes that fix the incident.
         helpful: The changes that are known to reduce the impact, belong to a fix or complete an action item.
@@ -167,7 +167,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         unmitigated_violations: The violation count of an affected batch with no mitigation applied.
         target_multiplier: The multiplier for the spec's target times: the level's multiplier times the time scale.
         rules: The version of the scoring rules.
-        rubric: The facts about the incident that rules 2 use.
+        rubric: The facts about the incident that version 2 of the scoring rules uses.
         pauses: The periods that do not count towards any response time.
         is_basic_script: A script ran the drill, and used no line pin, detail, severity or status update.
     """
@@ -236,7 +236,7 @@ def current_pins(actions: Sequence[ActionRecord]) -> dict[str, ActionRecord]:
     return pins
 
 
-def recovered_since(affected: Sequence[BatchResult]) -> float | None:
+def clean_streak_start_s(affected: Sequence[BatchResult]) -> float | None:
     """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
     clean = _final_clean_streak(affected)
     return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
@@ -252,7 +252,7 @@ def recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | None
     That is the last setting change before the first batch of the final clean streak ended. Without such a change, it is
     the start of that batch.
     """
-    if recovered_since(affected) is None:
+    if clean_streak_start_s(affected) is None:
         return None
     first = _final_clean_streak(affected)[0]
     return max(

@@ -37,7 +37,7 @@ class LogArchive:
         return msgspec.msgpack.decode(zlib.decompress(self._compressed[_key(batch)]), type=BatchObservation)
 
     def search(self, batches: Sequence[BatchResult], phrase: str) -> SearchResult:
-        """Find the lines that contain `phrase`. Of a batch that ran twice, only the second run counts."""
+        """Find the lines that contain `phrase`. If a batch ran twice, search only its second run."""
         result = SearchResult(phrase)
         for batch in batches:
             result = result.with_batch(batch.number, self.read(batch))

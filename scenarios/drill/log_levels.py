@@ -1,7 +1,7 @@
 """Assigns a level to each log line of an incident drill.
 
 Invariant: a level depends only on the record itself, which is what its process knew when it wrote the line. A duplicate
-charge that the service took for a success is therefore INFO.
+charge is therefore INFO if the service considered it successful.
 """
 
 from __future__ import annotations

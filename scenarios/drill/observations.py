@@ -1,6 +1,8 @@
 """Value types for what the trainee can observe of a batch (one run of the service's workload), and the change log.
 
-Invariant: they hold only what an operator of the service could see. Injected faults, failpoints and the spec's
+A signal is a service-level metric, such as traffic or p99 latency.
+
+Invariant: these types hold only what an operator of the service could see. Injected faults, failpoints and the spec's
 descriptions of them never appear.
 """
 

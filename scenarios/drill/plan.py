@@ -30,7 +30,7 @@ class Choice(msgspec.Struct, frozen=True):
     Attributes:
         id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
         formerly: Its wordings in earlier versions of faultline, which drill scripts may still use.
-        former_ids: Likewise, its earlier ids.
+        former_ids: Its ids in earlier versions of faultline.
     """
 
     id: str
@@ -94,7 +94,7 @@ class Plan(msgspec.Struct, frozen=True):
         root_cause: The text of the true root cause.
         choices: The candidate root causes, in display order.
         root_cause_id: The id of the true root cause.
-        former_choices: The root causes that earlier releases offered for this seed. Only scripts can select them.
+        former_choices: The root causes that older faultline versions offered for this seed. Only scripts select them.
         trigger_releases: The ids of the releases that cause the incident; empty if a fault causes it.
     """
 
@@ -159,7 +159,9 @@ def plan_incident_drill(
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     correct = Choice.from_diagnosis(spec.drill.root_cause)
     own = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnoses if not diagnosis.right]
-    similar = sorted((other for other in others if other.slug != spec.slug), key=lambda other: _distance(spec, other))
+    similar = sorted(
+        (other for other in others if other.slug != spec.slug), key=lambda other: _similarity_sort_key(spec, other)
+    )
     borrowed = [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
     sampled = random.Random(f"{seed}/{spec.slug}/{level}/choices").sample(own, len(own))
     # Earlier releases offered the wrong diagnoses that have a former wording, or all of them in a spec that has none.
@@ -185,15 +187,17 @@ def plan_incident_drill(
 
 
 def shuffle_choices(
-    choices: Sequence[Choice], former: Sequence[Choice], rng: random.Random
+    choices: Sequence[Choice], former_choices: Sequence[Choice], rng: random.Random
 ) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
-    """Shuffle the choices and the former choices alike.
+    """Shuffle the choices and those of earlier faultline versions with the same permutation.
 
     Both start with the true root cause, which therefore keeps the letter that it had in earlier releases.
     """
     order = list(range(len(choices)))
     rng.shuffle(order)
-    return tuple(choices[index] for index in order), tuple(former[index] for index in order if index < len(former))
+    return tuple(choices[index] for index in order), tuple(
+        former_choices[index] for index in order if index < len(former_choices)
+    )
 
 
 def _trigger_settings(spec: IncidentSpec, helpful: Sequence[str]) -> list[str]:
@@ -231,7 +235,7 @@ def are_compatible(spec: IncidentSpec, settings: Iterable[str]) -> bool:
     return True
 
 
-def _distance(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
+def _similarity_sort_key(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
     """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
     info = spec.scenario
     other_info = other.scenario

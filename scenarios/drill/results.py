@@ -20,7 +20,7 @@ from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import input_name, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
 from scenarios.catalog import find_entry
-from scenarios.drill.history import FORMAT, SavedDrill, is_open, validate
+from scenarios.drill.history import FORMAT, SavedDrill, is_active_checkpoint, validate
 from scenarios.drill.lab.faults import LAB, build_spec
 from scenarios.spec.drill import DrillSpec
 from scenarios.spec.model import IncidentSpec, ScenarioInfo
@@ -69,7 +69,7 @@ def read_results(arguments: Sequence[str]) -> ResultSet:
 
 
 def _list_files(path: Path) -> list[Path]:
-    return sorted(file for file in path.glob("*.json") if not is_open(file)) if path.is_dir() else [path]
+    return sorted(file for file in path.glob("*.json") if not is_active_checkpoint(file)) if path.is_dir() else [path]
 
 
 def find_spec(drill: SavedDrill) -> IncidentSpec | None:
@@ -104,14 +104,14 @@ def _read_file(path: str, default_person: str) -> Iterator[Result]:
     envelope = _decode_document(text, _Envelope, name)
     if envelope.drills is None:
         _check_version(envelope.format, name)
-        drill = _validated(_decode_document(text, SavedDrill, name), name)
+        drill = _require_valid(_decode_document(text, SavedDrill, name), name)
         yield Result(drill.trainee or default_person, drill)
         return
     names = dict(enumerate(envelope.names))
     for index, item in enumerate(envelope.drills):
         location = f"{name}: drills[{index}]"
         _check_version(_decode_item(item, _Envelope, location).format, location)
-        drill = _validated(_decode_item(item, SavedDrill, location), location)
+        drill = _require_valid(_decode_item(item, SavedDrill, location), location)
         yield Result(drill.trainee or names.get(index) or default_person, drill)
 
 
@@ -135,7 +135,7 @@ def _check_version(version: int, location: str) -> None:
         raise NewerFormat(location, "drill", version, FORMAT)
 
 
-def _validated(drill: SavedDrill, location: str) -> SavedDrill:
+def _require_valid(drill: SavedDrill, location: str) -> SavedDrill:
     if problem := validate(drill):
         raise UsageError(f"{location}: not a saved drill: {problem}")
     return drill

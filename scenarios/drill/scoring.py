@@ -15,10 +15,10 @@ from scenarios.drill.log import (
     BatchResult,
     DrillLog,
     Remark,
+    clean_streak_start_s,
     describe_batch,
     format_violations,
     last_diagnosis,
-    recovered_since,
 )
 from scenarios.drill.rules import impact, v1, v2
 from scenarios.drill.rules.v1 import IMPACT_MAX, RECOVERY_TARGET_FACTOR
@@ -61,11 +61,11 @@ __all__ = [
     "Remark",
     "ResponseTimes",
     "Score",
+    "clean_streak_start_s",
     "describe_batch",
     "format_violations",
     "last_diagnosis",
     "preventable_batches",
-    "recovered_since",
     "score_drill",
 ]
 

@@ -15,7 +15,7 @@ class SearchResult(msgspec.Struct, frozen=True):
     Attributes:
         entries: The newest `MATCHES_MAX` matches, oldest first.
         counts: The number of matches in each batch that was searched, by batch number.
-        earlier_entries: `entries` without the latest batch. A rerun of that batch restores the lines that it displaced.
+        earlier_entries: `entries` as it was before the latest batch was added. A rerun of that batch starts from it.
     """
 
     phrase: str = ""

@@ -65,8 +65,8 @@ def pick_incident(
     return next_due_incident(specs, drills, now_s, crc32(str(seed).encode()))
 
 
-def seed_for(slug: str, specs: Sequence[IncidentSpec], first: int) -> int:
-    """Return the first seed, counting from `first`, that picks the incident `slug` from `specs`.
+def find_seed(slug: str, specs: Sequence[IncidentSpec], first_seed: int) -> int:
+    """Return the first seed, counting from `first_seed`, that picks the incident `slug` from `specs`.
 
     Raise `UsageError` if no seed selects it.
     """
@@ -76,7 +76,9 @@ def seed_for(slug: str, specs: Sequence[IncidentSpec], first: int) -> int:
             "let the trainee start the drill, then use --join instructor without an incident"
         )
     seeded = seeded_specs(specs)
-    return next(seed % SEED_COUNT for seed in count(first) if pick_incident(seeded, seed % SEED_COUNT).slug == slug)
+    return next(
+        seed % SEED_COUNT for seed in count(first_seed) if pick_incident(seeded, seed % SEED_COUNT).slug == slug
+    )
 
 
 def filter_by_family(specs: Sequence[IncidentSpec], query: str) -> list[IncidentSpec]:

@@ -52,7 +52,7 @@ class SignalMeter:
             self._responses.append(_Response(record.at_ns, latency_ms, *_count_requests(record)))
 
     def measure(self, began_ns: int, until_ns: int) -> tuple[Signal, ...]:
-        """Return the signals of a workload that ran from `began_ns` to `until_ns`."""
+        """Return the metrics of a workload that ran from `began_ns` to `until_ns`."""
         if not 0 < began_ns < until_ns:
             return ()
         return (*self._request_signals(began_ns, until_ns), *self._business_signal(began_ns, until_ns))

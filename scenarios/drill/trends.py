@@ -74,13 +74,13 @@ class EventTrend(NamedTuple):
     baseline: float | None
 
 
-def baseline_of(batches: Sequence[ObservedBatch]) -> list[BatchObservation]:
+def baseline_observations(batches: Sequence[ObservedBatch]) -> list[BatchObservation]:
     """Return the clean batches before the first one with customer impact."""
     before = takewhile(lambda batch: batch.state != BatchState.IMPACTED, batches)
     return [batch.observation for batch in before if batch.state == BatchState.CLEAN]
 
 
-def latest_measured(batches: Sequence[ObservedBatch]) -> int:
+def latest_measured_index(batches: Sequence[ObservedBatch]) -> int:
     """Return the index of the newest batch that has signals, or -1. A batch has none until its workload starts."""
     return max((index for index, batch in enumerate(batches) if batch.observation.signals), default=-1)
 
@@ -88,7 +88,7 @@ def latest_measured(batches: Sequence[ObservedBatch]) -> int:
 def signal_trends(batches: Sequence[ObservedBatch]) -> list[SignalTrend]:
     """Return a trend for each signal that any batch has."""
     units = {signal.name: signal.unit for batch in batches for signal in batch.observation.signals}
-    baseline = baseline_of(batches)
+    baseline = baseline_observations(batches)
     trends = []
     for name, unit in units.items():
         in_baseline = (observation.signal(name) for observation in baseline)
@@ -127,7 +127,7 @@ def format_measurement(value: float | None, unit: str = "") -> str:
 def event_trends(batches: Sequence[ObservedBatch]) -> list[EventTrend]:
     """Return the event counts, sorted by deviation (largest first) and then by name."""
     names = dict.fromkeys(name for batch in batches for name in batch.observation.counts)
-    baseline = baseline_of(batches)
+    baseline = baseline_observations(batches)
     last = next((batch.observation for batch in reversed(batches) if batch.state != BatchState.RUNNING), None)
     running = next((batch.observation for batch in batches if batch.state == BatchState.RUNNING), None)
     trends = [

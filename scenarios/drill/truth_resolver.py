@@ -182,7 +182,9 @@ class TruthResolver:
             return (value for line in self._select(detail) for value in _field_values(self._lines[line], detail.field))
         match detail.answer:
             case "subject":
-                return (violation.subjects[0] for violation in self._violations_of(detail.rule) if violation.subjects)
+                return (
+                    violation.subjects[0] for violation in self._violations_for_rule(detail.rule) if violation.subjects
+                )
             case "faulted":
                 return sorted(self._faulted)
             case "link":
@@ -199,7 +201,7 @@ class TruthResolver:
         }
         return tuple(dict.fromkeys(name for detail in details for name in (detail, raft_names.get(detail, detail))))
 
-    def _violations_of(self, rule: str) -> list[Evidence]:
+    def _violations_for_rule(self, rule: str) -> list[Evidence]:
         """Return the violations of an oracle rule, or all violations if `rule` is empty."""
         return [violation for violation in self._violations if rule in ("", violation.rule)]
 
@@ -211,7 +213,7 @@ class TruthResolver:
         if unit.oracle_metric:
             value = self._outcome.metrics.get(unit.oracle_metric)
             return None if value is None else round(value)
-        violations = self._violations_of(unit.rule)
+        violations = self._violations_for_rule(unit.rule)
         if unit.distinct:
             return len({(violation.subjects or (violation.text,))[0] for violation in violations})
         return len(violations)

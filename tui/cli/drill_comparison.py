@@ -12,7 +12,7 @@ from rich.cells import cell_len
 
 from cluster.text.escaping import escape_csv_cell
 from cluster.text.plaintext import mask_controls
-from scenarios.drill.comparison import WEAK_PERCENT, Comparison, Summary, compare, exclusion_reason, family_of
+from scenarios.drill.comparison import WEAK_PERCENT, Comparison, Summary, compare, exclusion_reason, incident_family
 from scenarios.drill.debrief import explain_penalties
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import format_count
@@ -49,33 +49,33 @@ _CSV_COLUMNS = (
 )
 
 
-def format_comparison(found: ResultSet) -> str:
+def format_comparison(result_set: ResultSet) -> str:
     """Format a table for each exercise, the averages and weak areas per person, and notes on what was left out."""
-    if not found.results:
+    if not result_set.results:
         return "These files contain no drills."
     groups: dict[tuple[str, int, int, int], list[Result]] = {}
-    for result in found.results:
+    for result in result_set.results:
         plan = result.drill.log.plan
         groups.setdefault((plan.slug, plan.seed, plan.level, result.drill.log.rules), []).append(result)
     blocks = [list(_exercise_lines(results)) for results in groups.values()]
-    for comparison in compare(found.results):
+    for comparison in compare(result_set.results):
         if comparison.team.drills > 1:
             blocks.append(list(_average_lines(comparison)))
         blocks.append(list(_weak_area_lines(comparison)))
-    blocks.append([line for note in (_LEGEND, *list_notes(found)) for line in _wrap(note, "", "  ")])
+    blocks.append([line for note in (_LEGEND, *list_notes(result_set)) for line in _wrap(note, "", "  ")])
     return "\n\n".join("\n".join(lines) for lines in blocks)
 
 
-def list_notes(found: ResultSet) -> Iterator[str]:
+def list_notes(result_set: ResultSet) -> Iterator[str]:
     """Yield what a reader must know to interpret the averages."""
-    if len({result.drill.log.rules for result in found.results}) > 1:
+    if len({result.drill.log.rules for result in result_set.results}) > 1:
         yield "Scores under different scoring rules are not comparable, so each version has its own averages."
-    excluded = Counter(filter(None, (exclusion_reason(result.drill) for result in found.results)))
+    excluded = Counter(filter(None, (exclusion_reason(result.drill) for result in result_set.results)))
     for reason, count in excluded.items():
         yield f"* Not comparable, and left out of averages ({format_count(count, 'drill')}): {reason}."
-    if found.duplicates:
-        files = ", ".join(dict.fromkeys(found.duplicates))
-        yield f"Ignored {format_count(len(found.duplicates), 'duplicate')} of a drill already read, in {files}."
+    if result_set.duplicates:
+        files = ", ".join(dict.fromkeys(result_set.duplicates))
+        yield f"Ignored {format_count(len(result_set.duplicates), 'duplicate')} of a drill already read, in {files}."
 
 
 def _wrap(text: str, first: str, rest: str) -> list[str]:
@@ -183,10 +183,10 @@ def _format_deductions(summary: Summary) -> str:
 # ---- CSV
 
 
-def format_csv(found: ResultSet) -> str:
+def format_csv(result_set: ResultSet) -> str:
     """Format one table with a row for each drill, each person and the team. The `row` column says which it is."""
-    rows = [_drill_row(result) for result in found.results]
-    for comparison in compare(found.results):
+    rows = [_drill_row(result) for result in result_set.results]
+    for comparison in compare(result_set.results):
         rows += [_summary_row("person", comparison.rules, person) for person in comparison.people]
         rows.append(_summary_row("team", comparison.rules, comparison.team))
     output = io.StringIO()
@@ -206,7 +206,7 @@ def _drill_row(result: Result) -> CsvRow:
         "name": result.person,
         "rules": drill.log.rules,
         "incident": plan.slug,
-        "family": family_of(drill),
+        "family": incident_family(drill),
         "level": plan.level,
         "seed": plan.seed,
         "date": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(drill.at_s)),

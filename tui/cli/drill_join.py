@@ -20,7 +20,7 @@ from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_dr
 from scenarios.drill.checkpoints import claim_checkpoint
 from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
 from scenarios.drill.invitation import Invitation, list_invitations, publish_invitation
-from scenarios.drill.selection import seed_for
+from scenarios.drill.selection import find_seed
 from tui.cli.drill_choice import DEFAULT_LEVEL
 from tui.cli.exits import GOOD
 from tui.cli.incident_options import print_progress
@@ -71,7 +71,7 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
             f"{command_argument(slug)}`, then use `faultline drill --join instructor`"
         )
     load_incident(slug)
-    seed = seed_for(slug, load_specs(), first_seed)
+    seed = find_seed(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
     remote_hint = f"To run the same drill on another machine:\n  faultline drill --seed {seed}{options}"
     local_hint = (
@@ -153,7 +153,7 @@ async def _relay_drill(drill: RunningDrill, role: Role) -> bool:
             print(wrap_labelled(mask_controls(f"{message.at_s:6.1f} s  {message.text}")), flush=True)
     finally:
         lines.stop()
-    return not client.left
+    return not client.has_left
 
 
 def _forward_input(client: DrillClient, source: int) -> InputLines:
@@ -163,7 +163,7 @@ def _forward_input(client: DrillClient, source: int) -> InputLines:
         text = mask_controls(line).strip()
         if text.lower() in ("leave", "quit", "q"):
             client.leave()
-        elif text and not client.left:
+        elif text and not client.has_left:
             client.send_command(text)
 
     def on_eof() -> None:

@@ -1,6 +1,6 @@
 """`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice.
 
-An incident becomes *due* some time after the user last practised it. `scenarios.drill.history.due_s` has the schedule.
+An incident becomes *due* some time after the user last practised it. See `scenarios.drill.history.next_due_s`.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ def _rescore(found: ResultSet, *, as_json: bool) -> None:
 
     from tui.cli.drill_report import format_drill_report
 
-    results = [replace(result, drill=_rescored(result.drill)) for result in found.results]
+    results = [replace(result, drill=_recompute_score(result.drill)) for result in found.results]
     print_result(
         _export(results),
         lambda: "\n\n".join(format_drill_report(result.drill) for result in results) or _NO_DRILLS,
@@ -123,7 +123,7 @@ def _rescore(found: ResultSet, *, as_json: bool) -> None:
     )
 
 
-def _rescored(drill: SavedDrill) -> SavedDrill:
+def _recompute_score(drill: SavedDrill) -> SavedDrill:
     """Recompute a drill's score under its own rules. Keep the saved score if the target times are unknown."""
     from msgspec.structs import replace
 
@@ -141,9 +141,9 @@ def _rescored(drill: SavedDrill) -> SavedDrill:
 
 
 def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
-    from scenarios.drill.history import all_due_s
+    from scenarios.drill.history import due_times_by_slug
 
-    when = {slug: _day(at_s) for slug, at_s in all_due_s(drills).items()}
+    when = {slug: _format_day(at_s) for slug, at_s in due_times_by_slug(drills).items()}
     print_result(
         {"drills": drills, "due": when},
         lambda: "\n".join([_format_history(drills, when), *_resumable_notices()]),
@@ -165,12 +165,12 @@ def _resumable_notices() -> Iterable[str]:
 
 def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     from scenarios.catalog import load_specs
-    from scenarios.drill.history import all_due_s, due_now
+    from scenarios.drill.history import due_times_by_slug, list_due_drills
 
     now_s = time.time()
-    when = all_due_s(drills)
-    due_drills = due_now(load_specs(), drills, now_s)
-    due = {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in due_drills}
+    when = due_times_by_slug(drills)
+    due_drills = list_due_drills(load_specs(), drills, now_s)
+    due = {drill.log.plan.slug: _format_day(when[drill.log.plan.slug]) for drill in due_drills}
     document = {"drills": due_drills, "due": due}
     print_result(
         document, lambda: _format_history(due_drills, due) if due_drills else _nothing_due_text(when), as_json=as_json
@@ -181,7 +181,8 @@ def _nothing_due_text(when: dict[str, float]) -> str:
     if not when:
         return "No drills are due. Start your first drill with `faultline drill`."
     slug = min(when, key=lambda slug: when[slug])
-    return f"No drills are due. The next is {slug} on {_day(when[slug])}. Run `faultline drill` to try a new incident."
+    day = _format_day(when[slug])
+    return f"No drills are due. The next is {slug} on {day}. Run `faultline drill` to try a new incident."
 
 
 def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
@@ -193,21 +194,21 @@ def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
     return "\n".join([*lines, *_footnote(drills), *_interruption_note(drills)])
 
 
-def _rows(drills: Sequence[SavedDrill], due: dict[str, str], when: str) -> list[str]:
-    """Format the drills as a table with a header row. `when` is the `strftime` format of the date column."""
+def _rows(drills: Sequence[SavedDrill], due: dict[str, str], date_format: str) -> list[str]:
+    """Format the drills as a table with a header row. `date_format` is the `strftime` format of the date column."""
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
     newest_rules = _newest_rules(drills)
     for drill in drills:
-        at = time.strftime(when, time.localtime(drill.at_s))
+        at = time.strftime(date_format, time.localtime(drill.at_s))
         plan = drill.log.plan
         cells.append(
             (
                 at,
                 mask_controls(plan.slug),
-                _points(drill, newest_rules),
+                _format_points(drill, newest_rules),
                 str(plan.level),
                 str(plan.seed),
-                _recovered(drill),
+                _format_recovery(drill),
                 due.get(plan.slug, ""),
             )
         )
@@ -218,17 +219,17 @@ def _rows(drills: Sequence[SavedDrill], due: dict[str, str], when: str) -> list[
     ]
 
 
-def _day(at_s: float) -> str:
+def _format_day(at_s: float) -> str:
     return time.strftime("%Y-%m-%d", time.localtime(at_s))
 
 
-def _points(drill: SavedDrill, newest_rules: int) -> str:
+def _format_points(drill: SavedDrill, newest_rules: int) -> str:
     if drill.score.unscored_reason:
         return "–"
-    return f"{drill.score.total}{'*' if _caveat(drill, newest_rules) else ''}"
+    return f"{drill.score.total}{'*' if _describe_incomparability(drill, newest_rules) else ''}"
 
 
-def _caveat(drill: SavedDrill, newest_rules: int) -> str:
+def _describe_incomparability(drill: SavedDrill, newest_rules: int) -> str:
     """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
     from scenarios.drill.debrief import describe_comparability
 
@@ -244,7 +245,7 @@ def _newest_rules(drills: Iterable[SavedDrill]) -> int:
 
 def _footnote(drills: Sequence[SavedDrill]) -> list[str]:
     newest_rules = _newest_rules(drills)
-    caveats = dict.fromkeys(_caveat(drill, newest_rules) for drill in drills)
+    caveats = dict.fromkeys(_describe_incomparability(drill, newest_rules) for drill in drills)
     return [wrap_labelled(f"* not comparable with other scores: {mask_controls(text)}") for text in caveats if text]
 
 
@@ -256,7 +257,7 @@ def _interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
     ]
 
 
-def _recovered(drill: SavedDrill) -> str:
+def _format_recovery(drill: SavedDrill) -> str:
     if not drill.ended:
         return "interrupted"
     return (

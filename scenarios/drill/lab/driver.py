@@ -37,7 +37,7 @@ from scenarios.drill.ground_truth import GroundTruth, matches_detail
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.lab.alerts import LabAlertMonitor
-from scenarios.drill.lab.faults import NO, NODES, SLOW_LEADER, pick_fault
+from scenarios.drill.lab.faults import IDLE_VALUE, NODES, SLOW_LEADER, pick_fault
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.lab.truth import find_lab_truth
 from scenarios.drill.log import ActionOutcome, BatchResult, last_action, last_diagnosis
@@ -173,7 +173,7 @@ class LabDriver:
         began_s = self._journal.batch_began_s = time.monotonic()
         self._observer.begin(self._view)
         self._firing_us = 0
-        succeeded_before = self._succeeded
+        succeeded_before = self._success_count
         injected_after_s = None
         if batch.affected and not self._fault_injected:
             await self._make_target_leader()
@@ -181,7 +181,7 @@ class LabDriver:
             await self._inject_planned_fault()
         await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
         elapsed_s = time.monotonic() - began_s
-        succeeded_per_s = (self._succeeded - succeeded_before) / elapsed_s
+        succeeded_per_s = (self._success_count - succeeded_before) / elapsed_s
         if not batch.affected:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
         observation = self._observations[batch.number] = self._observer.snapshot()
@@ -204,7 +204,7 @@ class LabDriver:
         )
 
     @property
-    def _succeeded(self) -> int:
+    def _success_count(self) -> int:
         """The number of successful client requests since the lab started."""
         return self._view.ops.ok if self._view.ops is not None else 0
 
@@ -233,8 +233,8 @@ class LabDriver:
         """Start the one-off operation that the setting stands for: `repair`, `transfer` or `replace`."""
         self._require_running()
         name, _, value = setting.partition("=")
-        if value == NO:
-            raise UsageError(f"{name}: {NO!r} has no effect; choose another value")
+        if value == IDLE_VALUE:
+            raise UsageError(f"{name}: {IDLE_VALUE!r} has no effect; choose another value")
         if name == "repair":
             diagnosis = last_diagnosis(self._journal.actions)
             if diagnosis is None:

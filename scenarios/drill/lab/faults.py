@@ -32,8 +32,10 @@ from scenarios.spec.processes import ProcessSpec
 
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
-NO = "no"  # the resting value of the settings that stand for one-off operations
-WHERE_TO_LOOK = "Compare the nodes: pauses in logging, replication lag, disk latency, peer RTT and suspected status."
+IDLE_VALUE = "no"  # the permanent value of the settings that represent one-off operations
+INVESTIGATION_HINT = (
+    "Compare the nodes: pauses in logging, replication lag, disk latency, peer RTT and suspected status."
+)
 # The longest allowed fault duration, which exceeds any drill.
 _FAULT_DURATION = "60min"
 
@@ -317,7 +319,7 @@ def build_spec(seed: int) -> IncidentSpec:
             fixing_actions=kind.fixing_actions,
             key_evidence=symptom,
             hints=(
-                WHERE_TO_LOOK,
+                INVESTIGATION_HINT,
                 f"{symptom[:1].upper()}{symptom[1:]}.",
                 f"Look at {join_nodes(fault.nodes)}.",
             ),
@@ -371,4 +373,4 @@ def _operator_settings() -> tuple[SettingSpec, ...]:
 
 
 def _operator_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:
-    return SettingSpec(name, (NO, *values), NO, NO, help, is_live=True)
+    return SettingSpec(name, (IDLE_VALUE, *values), IDLE_VALUE, IDLE_VALUE, help, is_live=True)

@@ -31,8 +31,8 @@ from scenarios.drill.observations import (
 
 CLIENTS = "clients"
 NODE_SERVICE = "kv"
-# Log line kind -> its wording in a node's own log. Other kinds are hidden.
-_VERBS: Final = {
+# Log line kind -> the message in a node's own log. Other kinds are hidden.
+_MESSAGE_BY_KIND: Final = {
     "LEADER": "became leader",
     "ELECT": "election",
     "RESIGN": "stepped down",
@@ -142,7 +142,7 @@ class LabObserver:
             self._paused.add(line.node)
         elif line.kind in ("START", "UP", "DOWN"):
             self._paused.discard(line.node)
-        verb = _VERBS.get(line.kind)
+        verb = _MESSAGE_BY_KIND.get(line.kind)
         if verb is None or not line.node or resumed:
             return
         # The text of a start or exit names the fault that caused it, which would reveal the root cause.
@@ -204,16 +204,16 @@ def _client_signals(samples: Sequence[OpsCounted]) -> tuple[Signal, ...]:
     )
 
 
-def _completed(ops: OpsCounted) -> int:
+def _count_completed(ops: OpsCounted) -> int:
     return ops.ok + ops.failed + ops.unknown
 
 
 def _responses_per_s(before: OpsCounted, after: OpsCounted) -> float:
-    return (_completed(after) - _completed(before)) * SECOND / (after.at_us - before.at_us)
+    return (_count_completed(after) - _count_completed(before)) * SECOND / (after.at_us - before.at_us)
 
 
 def _error_percent(before: OpsCounted, after: OpsCounted) -> float | None:
-    completed = _completed(after) - _completed(before)
+    completed = _count_completed(after) - _count_completed(before)
     return 100 * (completed - (after.ok - before.ok)) / completed if completed else None
 
 

@@ -14,11 +14,11 @@ from scenarios.drill.log import (
     ActionOutcome,
     ActionRecord,
     BatchResult,
+    clean_streak_start_s,
     is_resolve_accepted,
     last_action,
     last_diagnosis,
     recovered_at,
-    recovered_since,
 )
 from scenarios.drill.rules.assessment import mitigated_at
 from scenarios.spec.model import IncidentSpec
@@ -45,7 +45,7 @@ class IncidentFacts:
         self.impacted = impacted_batches(log)
         self.unmeasured = [batch for batch in log.batches if batch.affected and batch.invalid]
         self.page_s = log.alerts[0].at_s if log.alerts else None
-        since_s = recovered_since(log.valid_affected)
+        since_s = clean_streak_start_s(log.valid_affected)
         self.recovery_batches = [
             batch for batch in log.valid_affected if since_s is not None and batch.began_s >= since_s
         ]

@@ -10,18 +10,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from scenarios.drill.actions import Verb
-from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, recovered_since
+from scenarios.drill.log import ActionOutcome, ActionRecord, BatchResult, DrillLog, clean_streak_start_s
 from scenarios.drill.rules.impact import relative_impact
 from scenarios.drill.score import AssessedChange, Assessment
 
 IMPROVED_MAX = 0.8  # the impact after a change, relative to the impact before it, that counts as a reduction
-WORSENED_MIN = 1.5  # likewise for an increase; higher, because violation counts vary between batches
-_BY_OUTCOME = {
+WORSENED_MIN = 1.5  # the ratio that counts as an increase; the margin is wider because violation counts vary
+_ASSESSMENT_BY_OUTCOME = {
     ActionOutcome.WAS_DOWN: Assessment.HELPFUL,
     ActionOutcome.REPAIRED: Assessment.HELPFUL,
     ActionOutcome.WRONG_REPAIR: Assessment.WRONG_REPAIR,
 }
-_USEFUL = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEATED)  # the changes that can end an incident
+# The assessments of changes that can end an incident.
+_USEFUL_ASSESSMENTS = (Assessment.HELPFUL, Assessment.ROLLBACK, Assessment.REPEATED)
 
 
 def is_change(record: ActionRecord) -> bool:
@@ -45,11 +46,15 @@ def mitigated_at(log: DrillLog) -> float | None:
     Failing that, it is the first useful change during the clean batch, since a live setting applies immediately.
     Without either, the start of the clean batch counts.
     """
-    since_s = recovered_since(log.valid_affected)
+    since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None:
         return None
     last_impact_s = max((batch.began_s for batch in log.valid_affected if batch.began_s < since_s), default=0.0)
-    useful = [log.actions[change.action].effective_s for change in assess_changes(log) if change.assessment in _USEFUL]
+    useful = [
+        log.actions[change.action].effective_s
+        for change in assess_changes(log)
+        if change.assessment in _USEFUL_ASSESSMENTS
+    ]
     before = [at_s for at_s in useful if last_impact_s <= at_s <= since_s]
     during = [at_s for at_s in useful if since_s < at_s <= _batch_end_s(log, since_s)]
     return max(before) if before else min(during, default=since_s)
@@ -60,13 +65,13 @@ def _batch_end_s(log: DrillLog, began_s: float) -> float:
 
 
 def _assess(log: DrillLog, record: ActionRecord, earlier: Sequence[ActionRecord]) -> Assessment:
-    if record.outcome in _BY_OUTCOME:
-        return _BY_OUTCOME[record.outcome]
+    if record.outcome in _ASSESSMENT_BY_OUTCOME:
+        return _ASSESSMENT_BY_OUTCOME[record.outcome]
     if record.action.verb == Verb.MITIGATE and (assessment := _assess_known_value(log, record, earlier)):
         return assessment
     if not any(batch.affected and batch.began_s <= record.at_s for batch in log.batches):
         return Assessment.NEEDLESS  # nothing was wrong yet
-    change = _change_of(record)
+    change = _format_change(record)
     if change in log.rubric.harmful and not any(
         batch.clean and change in _changes_in_force(log, batch.began_s) for batch in log.valid_affected
     ):
@@ -95,7 +100,7 @@ def _assess_known_value(log: DrillLog, record: ActionRecord, earlier: Sequence[A
     return Assessment.ROLLBACK if own or was_released else Assessment.REPEATED
 
 
-def _change_of(record: ActionRecord) -> str:
+def _format_change(record: ActionRecord) -> str:
     argument = record.action.argument
     return f"restart={argument}" if record.action.verb == Verb.RESTART else argument
 
@@ -113,7 +118,7 @@ def _changes_in_force(log: DrillLog, at_s: float) -> set[str]:
     """Return the trainee's restarts so far, and the latest change of each setting."""
     latest: dict[str, str] = {}
     for record in _changes_between(log, 0.0, at_s):
-        change = _change_of(record)
+        change = _format_change(record)
         latest[change if record.action.verb == Verb.RESTART else change.partition("=")[0]] = change
     return {*latest.values()}
 
@@ -143,9 +148,9 @@ def _reduced_impact(log: DrillLog, record: ActionRecord) -> bool:
     if before.clean or relative_impact(log, after) > IMPROVED_MAX * relative_impact(log, before):
         return False
     if after.clean:  # a live fix made during that batch is a better explanation than a change measured to do nothing
-        return not _has_known_fix(log, after.ended_s if _change_of(record) in log.rubric.neutral else after.began_s)
+        return not _has_known_fix(log, after.ended_s if _format_change(record) in log.rubric.neutral else after.began_s)
     others = _changes_between(log, before.began_s, after.began_s)
-    return not any(_change_of(other) in log.rubric.helpful for other in others)
+    return not any(_format_change(other) in log.rubric.helpful for other in others)
 
 
 def _increased_impact(log: DrillLog, record: ActionRecord) -> bool:
@@ -166,7 +171,7 @@ def _may_belong_to_fix(log: DrillLog, change: str) -> bool:
     It must have been in force when the service recovered without any known fix. It must also have been measured only
     alone, or change a setting that a known fix changes too.
     """
-    since_s = recovered_since(log.valid_affected)
+    since_s = clean_streak_start_s(log.valid_affected)
     if since_s is None or change.startswith("restart="):
         return False
     confirmed_s = _batch_end_s(log, since_s)

@@ -1,4 +1,7 @@
-"""Scores the pinned evidence of a drill for precision, under scoring rules 2."""
+"""Scores the evidence of a drill under version 2 of the scoring rules.
+
+A pin is a log line or log file that the trainee marked as evidence. Precision is the share of pins that are relevant.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,7 @@ def evidence_share(log: DrillLog, pins: Sequence[AssessedPin]) -> float:
 def supports_diagnosis(log: DrillLog, pins: Sequence[AssessedPin]) -> bool:
     """Return whether the pins point at a relevant log line. A line among many irrelevant pins was found by chance.
 
-    A basic script can pin only files, so it must select a few of them, including a relevant one.
+    A basic script (see `actions.is_basic_script`) can pin only files. It must pin only a few, including a relevant one.
     """
     if log.is_basic_script:
         return any(pin.relevant for pin in pins) and len(pins) < LINES_MAX

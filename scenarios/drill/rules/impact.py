@@ -1,10 +1,14 @@
-"""Measures the customer impact of a drill under scoring rules 2."""
+"""Measures the customer impact of a drill under version 2 of the scoring rules.
+
+The investigation time is the trainee's target time to mitigate (`Targets.recovery_s`). Batches that start after it are
+called preventable, and their impact costs points.
+"""
 
 from __future__ import annotations
 
 from itertools import pairwise
 
-from scenarios.drill.log import BatchResult, DrillLog, recovered_since
+from scenarios.drill.log import BatchResult, DrillLog, clean_streak_start_s
 from scenarios.drill.targets import target_times
 
 # Bounds on the impact of a batch that is not clean, relative to an unmitigated batch. The lower bound keeps a
@@ -49,6 +53,6 @@ def late_impact_loss(log: DrillLog) -> float:
 def ongoing_impact_loss(log: DrillLog) -> float:
     """Return the share of the impact points that an unrecovered service costs: its last impact is assumed to last."""
     affected = log.valid_affected
-    if recovered_since(affected) is not None:
+    if clean_streak_start_s(affected) is not None:
         return 0.0
     return max(IMPACT_MIN, relative_impact(log, affected[-1])) if affected else 1.0

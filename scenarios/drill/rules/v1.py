@@ -11,10 +11,10 @@ from scenarios.drill.actions import LineId, Verb
 from scenarios.drill.log import (
     BatchResult,
     DrillLog,
+    clean_streak_start_s,
     current_pins,
     last_diagnosis,
     recovered_at,
-    recovered_since,
     unscored_reason,
 )
 from scenarios.drill.score import (
@@ -42,7 +42,7 @@ def score_drill(log: DrillLog, drill: DrillSpec) -> Score:
     valid = [batch for batch in log.batches if not batch.invalid]
     affected = [batch for batch in valid if batch.affected]
     page_s = log.alerts[0].at_s if log.alerts else None
-    since_s = recovered_since(affected)
+    since_s = clean_streak_start_s(affected)
     diagnosis = last_diagnosis(log.actions)
     correct = diagnosis is not None and diagnosis.action.root_cause_id == log.plan.root_cause_id
     times = _times(log, page_s, recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)

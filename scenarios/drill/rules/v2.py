@@ -16,7 +16,14 @@ from msgspec.structs import replace
 
 from scenarios.drill.actions import LineId, Verb
 from scenarios.drill.ground_truth import matches_detail
-from scenarios.drill.log import DrillLog, current_pins, last_action, last_diagnosis, recovered_since, unscored_reason
+from scenarios.drill.log import (
+    DrillLog,
+    clean_streak_start_s,
+    current_pins,
+    last_action,
+    last_diagnosis,
+    unscored_reason,
+)
 from scenarios.drill.rules.assessment import assess_changes, mitigated_at
 from scenarios.drill.rules.evidence import LINES_MAX, LINES_MIN, assess_pins, evidence_share, supports_diagnosis
 from scenarios.drill.rules.impact import (
@@ -52,7 +59,8 @@ MAX_POINTS = {
     ACK_PART: 5,
     COMMUNICATION_PART: 5,
 }
-# A basic script cannot communicate, so those points move to the diagnosis.
+# A basic script (see `actions.is_basic_script`) sets no severity and posts no updates, so the communication points
+# move to the diagnosis.
 BASIC_SCRIPT_MAX_POINTS = {IMPACT_PART: 25, RECOVERY_PART: 20, DIAGNOSIS_PART: 35, EVIDENCE_PART: 15, ACK_PART: 5}
 DETAIL_POINTS = 10  # of the diagnosis points
 UNSUPPORTED_SHARE = 1 / 2  # of the diagnosis points, lost if no evidence supports the right root cause
@@ -67,7 +75,7 @@ def score_drill(log: DrillLog) -> Score:
     times = _response_times(log)
     pins = assess_pins(log)
     changes = assess_changes(log)
-    shortfalls = _rounded(
+    shortfalls = _round_deductions(
         *_impact_shortfalls(log),
         *_recovery_shortfalls(log, times),
         *_diagnosis_shortfalls(log, max_points[DIAGNOSIS_PART], pins),
@@ -79,7 +87,7 @@ def score_drill(log: DrillLog) -> Score:
         part: round(max(0.0, points - sum(item.points for item in shortfalls if item.part == part)), 1)
         for part, points in max_points.items()
     }
-    penalties = _rounded(*_unexplained_fix(log, parts, pins), *list_penalties(log, changes))
+    penalties = _round_deductions(*_unexplained_fix(log, parts, pins), *list_penalties(log, changes))
     diagnosis = last_diagnosis(log.actions)
     return Score(
         total=max(0, round(sum(parts.values()) - sum(penalty.points for penalty in penalties))),
@@ -88,7 +96,7 @@ def score_drill(log: DrillLog) -> Score:
         impact=_customer_impact(log),
         diagnosis=diagnosis.action.argument if diagnosis else "",
         is_diagnosis_correct=_is_root_cause_correct(log),
-        recovered=recovered_since(log.valid_affected) is not None,
+        recovered=clean_streak_start_s(log.valid_affected) is not None,
         unscored_reason=unscored_reason(log, log.valid_affected),
         hints=sum(penalty.code == Reason.HINT for penalty in penalties),
         diagnosis_id=diagnosis.action.root_cause_id if diagnosis else "",
@@ -103,7 +111,7 @@ def score_drill(log: DrillLog) -> Score:
     )
 
 
-def _rounded(*deductions: Deduction) -> list[Deduction]:
+def _round_deductions(*deductions: Deduction) -> list[Deduction]:
     """Round the points to one decimal place, and drop the deductions that cost nothing."""
     rounded = (replace(deduction, points=round(deduction.points, 1)) for deduction in deductions)
     return [deduction for deduction in rounded if deduction.points > 0]
@@ -150,7 +158,7 @@ def _lateness(code: Reason, part: str, points: float, event: str, elapsed_s: flo
 
 def _customer_impact(log: DrillLog) -> CustomerImpact:
     batches = preventable_batches(log)
-    if not batches and recovered_since(log.valid_affected) is None:
+    if not batches and clean_streak_start_s(log.valid_affected) is None:
         batches = log.valid_affected[-1:]  # its impact is assumed to continue
     shares = [relative_impact(log, batch) for batch in batches]
     violations = sum(batch.violations for batch in log.valid_affected)

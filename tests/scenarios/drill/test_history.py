@@ -9,7 +9,7 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_incident, load_specs
-from scenarios.drill.history import DAY_S, FORMAT, SavedDrill, due_s, load_all, next_due_incident, read, save
+from scenarios.drill.history import DAY_S, FORMAT, SavedDrill, load_all, next_due_incident, next_due_s, read, save
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 
@@ -58,14 +58,14 @@ def test_one_damaged_drill_does_not_hide_the_others(tmp_path: Path) -> None:
 
 def test_interval_grows_after_success_and_resets_after_failure() -> None:
     drills = [drill(0), drill(1), drill(4), drill(11, well=False), drill(12)]
-    waits = [(due_s(drills[:count]) - drills[count - 1].at_s) / DAY_S for count in range(1, 6)]
+    waits = [(next_due_s(drills[:count]) - drills[count - 1].at_s) / DAY_S for count in range(1, 6)]
     assert waits == [1, 3, 7, 1, 1]
 
 
 def test_success_with_hints_is_due_tomorrow() -> None:
     helped = [drill(0), drill(1)]
     helped[-1] = msgspec.structs.replace(helped[-1], score=msgspec.structs.replace(helped[-1].score, hints=1))
-    assert (due_s(helped) - helped[-1].at_s) / DAY_S == 1
+    assert (next_due_s(helped) - helped[-1].at_s) / DAY_S == 1
 
 
 def test_due_incident_comes_first_and_then_another_family() -> None:

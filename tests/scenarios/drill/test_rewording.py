@@ -108,7 +108,7 @@ def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points
     card = load_incident(SLUG).spec
     drill = plan_drill(card, 7, 3)
     saved = history.read(SAVED[0])
-    deed = parse_action(f"diagnose {answer}", card, drill.choices, scripted=True, former=drill.former_choices)
+    deed = parse_action(f"diagnose {answer}", card, drill.choices, scripted=True, former_choices=drill.former_choices)
     log = replace(
         saved.log,
         plan=drill,

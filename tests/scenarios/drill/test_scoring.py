@@ -148,7 +148,7 @@ def test_stopping_the_workload_is_not_a_fix() -> None:
     """Without requests there are no violations, so the oracle alone would call the batch clean."""
     cured = log("..✖✖✓✓", *CURE)
     stopped = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.2) for batch in cured.batches[4:])))
-    assert [batch.no_impact for batch in stopped.batches[4:]] == [True, True]
+    assert [batch.has_no_impact for batch in stopped.batches[4:]] == [True, True]
     assert score_drill(cured, DRILL).recovered
     found = score_drill(stopped, DRILL)
     assert (found.recovered, found.impact.preventable_share) == (False, 0.8)

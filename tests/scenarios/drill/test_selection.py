@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_specs
-from scenarios.drill.selection import SEED_COUNT, filter_by_family, pick_incident, seed_for, seeded_specs
+from scenarios.drill.selection import SEED_COUNT, filter_by_family, find_seed, pick_incident, seeded_specs
 
 CARDS = load_specs()
 
@@ -15,7 +15,7 @@ CARDS = load_specs()
 @pytest.mark.parametrize("first", [1, 7, SEED_COUNT - 1])
 def test_every_incident_is_selected_by_some_seed(first: int) -> None:
     for card in CARDS:
-        seed = seed_for(card.slug, CARDS, first)
+        seed = find_seed(card.slug, CARDS, first)
         assert pick_incident(CARDS, seed) is card
         assert 0 <= seed < SEED_COUNT
 
@@ -51,4 +51,4 @@ def test_seed_is_rejected_if_the_catalog_lacks_a_built_in_incident() -> None:
 
 def test_no_seed_is_searched_for_an_incident_of_a_pack() -> None:
     with pytest.raises(UsageError, match="my-incident"):
-        seed_for("my-incident", CARDS, 1)
+        find_seed("my-incident", CARDS, 1)

@@ -127,14 +127,14 @@ class RecordingVisit:
 
     def __init__(self):
         self.sent = []
-        self.left = False
+        self.has_left = False
         self.finished = asyncio.Event()
 
     def send_command(self, line):
         self.sent.append(line)
 
     def leave(self):
-        self.left = True
+        self.has_left = True
         self.finished.set()
 
 

@@ -104,14 +104,14 @@ class DrillController(Controller):
             "search": self._log.search,
             "pin-line": self._log.pin,
             "restart-process": self._restart,
-            "follow": self._follow,
+            "follow": self._filter_log_by_selection,
             "first-line": lambda: self.move(-ALL_LINES),
             "previous-batch": partial(self._log.show_other_batch, -1),
             "next-batch": partial(self._log.show_other_batch, 1),
             "drill-command": self._command_line.open,
             "submit-dialog": self._dialogs.submit_dialog,
             "apply-and-stay": lambda: (
-                self._dialogs.submit_dialog(stay=True) if self._console.state.dialog == "mitigate" else None
+                self._dialogs.submit_dialog(keep_open=True) if self._console.state.dialog == "mitigate" else None
             ),
             "previous-value": partial(self._dialogs.cycle_value, -1),
             "next-value": partial(self._dialogs.cycle_value, 1),
@@ -206,7 +206,7 @@ class DrillController(Controller):
         ui = self._store.ui
         match self._dashboard.focused_pane():
             case "batch_metrics":
-                return [metric.name for metric in metrics.sorted_metrics(view)]
+                return [metric.name for metric in metrics.sorted_event_trends(view)]
             case "processes":
                 return [process.name for process in processes.processes(view, ui)]
             case "changes":
@@ -226,7 +226,7 @@ class DrillController(Controller):
             return True
         return False
 
-    def _follow(self) -> None:
+    def _filter_log_by_selection(self) -> None:
         """Filter the log by the selected metric or process, or by an ID in the selected log line."""
         ui = self._store.ui
         names = self._row_names()

@@ -96,7 +96,7 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         pins=score.pins,
         detail=_detail(drill),
         command_argument=command_argument(spec.slug),
-        impact_unit=meter.many,
+        impact_unit=meter.plural,
         severity=int(severity.action.argument) if severity is not None else None,
         expected_severity=spec.drill.severity,
     )

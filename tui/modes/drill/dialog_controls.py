@@ -6,7 +6,7 @@ from scenarios.drill.actions import LineId
 from scenarios.drill.overview import SEVERITIES
 from tui.modes.drill.console_context import ConsoleContext
 from tui.modes.drill.log_controls import LogControls
-from tui.modes.drill.panes.dialog import LETTERS
+from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.state import NO_SELECTION, Dialog
 from tui.shell import reducer as r
 from tui.state import Prompt, hints
@@ -64,7 +64,7 @@ class DialogControls:
         )
 
     def select_root_cause(self, letter: str) -> None:
-        offered = LETTERS[: len(self._console.view.root_causes)]
+        offered = CHOICE_LETTERS[: len(self._console.view.root_causes)]
         if letter in offered:
             self.select_option(offered.index(letter))
         else:
@@ -77,8 +77,8 @@ class DialogControls:
             index = values.index(self._console.state.dialog_value) if self._console.state.dialog_value in values else 0
             self._console.update_state(dialog_value=values[(index + by) % len(values)])
 
-    def submit_dialog(self, *, stay: bool = False) -> None:
-        """Submit the dialog's selection, and close the dialog unless `stay` is set."""
+    def submit_dialog(self, *, keep_open: bool = False) -> None:
+        """Submit the dialog's selection, and close the dialog unless `keep_open` is set."""
         view = self._console.view
         state = self._console.state
         match state.dialog:
@@ -86,7 +86,7 @@ class DialogControls:
                 self._dashboard.show_toast("nothing is selected; select an option with its key or with ↑ ↓")
                 return
             case "diagnose" if view.root_causes:
-                line = f"diagnose {LETTERS[state.dialog_index]}"
+                line = f"diagnose {CHOICE_LETTERS[state.dialog_index]}"
             case "mitigate" if view.settings:
                 setting = view.settings[state.dialog_index]
                 if state.dialog_value == setting.current:
@@ -110,7 +110,7 @@ class DialogControls:
                 return
             case _:
                 line = state.dialog  # the hint and resolve dialogs are named after their commands
-        if self._console.execute(line) and not stay:
+        if self._console.execute(line) and not keep_open:
             self.close_dialog()
             if state.dialog == "diagnose" and view.detail_question and not view.detail:
                 self.prompt_for_detail()

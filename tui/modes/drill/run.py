@@ -34,7 +34,7 @@ from scenarios.drill.log_archive import archive_logs
 from scenarios.drill.overview import describe_service
 from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.postmortem import render_postmortem
-from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
+from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, clean_streak_start_s, last_diagnosis
 from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.targets import target_times
@@ -285,7 +285,7 @@ class DrillRun:
             now_s=now_s,
             next_batch_in_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
             batches=batches,
-            impact_unit=meter.many,
+            impact_unit=meter.plural,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
             search=self._search_result,
             older_batch=self._older_batch,
@@ -320,7 +320,7 @@ class DrillRun:
             release_ids={
                 change.text: self._plan.release_id(change.text) for change in changes if change.author == "release"
             },
-            recovered=recovered_since(affected) is not None,
+            recovered=clean_streak_start_s(affected) is not None,
             resolve_requested=session.resolve_requested,
             needs_comparison=session.needs_comparison,
             is_comparing=session.is_comparing,

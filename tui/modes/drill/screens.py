@@ -13,7 +13,7 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
-from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, older_batch
+from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, older_batch_number
 from tui.modes.drill.panes.status import rows as status_rows
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import PANES, DrillView
@@ -48,7 +48,7 @@ class ConsoleScreen(ModeScreen):
     SUMMARY = "batches"
     NARRATOR = "console_narrator"
     _dialog = ""
-    _older_batch = 0  # number of the batch shown, if it is not the newest
+    _older_batch_number = 0  # number of the batch shown, if it is not the newest
     _escape_hint = ""  # the batch to which escape returns, such as "batch 7"; "" if escape has another effect
 
     def body(self) -> ComposeResult:
@@ -77,9 +77,9 @@ class ConsoleScreen(ModeScreen):
             self._layout_key = ()
         self.set_class(bool(dialog), "-dialog")
         assert isinstance(view, DrillView)
-        self._older_batch = older_batch(view, ui)
+        self._older_batch_number = older_batch_number(view, ui)
         escape_leaves_batch = (
-            self._older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
+            self._older_batch_number and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
         )
         self._escape_hint = f"batch {view.batches[-1].number}" if escape_leaves_batch else ""
         changed = super().repaint(view, ui, position)
@@ -96,10 +96,10 @@ class ConsoleScreen(ModeScreen):
 
     def title_suffix(self, pane: str, view: View, room: int) -> Row:
         """Label the log and process panes when they show an older batch, to explain why they do not update."""
-        if pane not in ("log", "processes") or not self._older_batch:
+        if pane not in ("log", "processes") or not self._older_batch_number:
             return ()
         back: Row = (("   esc ", "key"), (self._escape_hint, "dim")) if self._escape_hint else ()
-        label: Row = ((f"  batch {self._older_batch}", "warn"),)
+        label: Row = ((f"  batch {self._older_batch_number}", "warn"),)
         return (*label, *back) if width_of((*label, *back)) <= room else label
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:

@@ -79,7 +79,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
         action_letters: One letter per kind of action, such as "a" for acknowledge and "m" for mitigate (see
             `ACTION_LETTERS` in `tui.modes.drill.debrief`). "P" marks the first page.
         served: Fraction of the expected requests that were served.
-        impact: As in `Batch`.
+        impact: The customer impact in the incident's business unit; None if it is counted in violations.
     """
 
     number: int
@@ -169,7 +169,7 @@ class Debrief(msgspec.Struct, frozen=True):
         warnings: Why a file of measured effects could not be used.
         impact_unit: What the impact of a batch counts, in the plural.
         severity: The severity that the trainee set last.
-        expected_severity: The severity that the incident deserves.
+        expected_severity: The correct severity for the incident.
     """
 
     slug: str

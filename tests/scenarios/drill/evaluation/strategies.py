@@ -19,7 +19,7 @@ from tests.scenarios.drill.evaluation.trainee import DrillEnded, Trainee
 
 Strategy = Callable[[Trainee], Awaitable[None]]
 
-LETTERS = "ABCDEFGH"
+CHOICE_LETTERS = "ABCDEFGH"
 INVESTIGATION_S = 120
 REPAIR_WAIT_S = 11
 PINNED_LINES_PER_FILE = 20
@@ -50,7 +50,7 @@ async def top_down(trainee: Trainee) -> None:
 async def longest_answer(trainee: Trainee) -> None:
     """Choose the longest root cause, and work down the menu of changes."""
     texts = trainee.plan.choice_texts
-    _guess(trainee, LETTERS[texts.index(max(texts, key=len))])
+    _guess(trainee, CHOICE_LETTERS[texts.index(max(texts, key=len))])
     await _change_until_clean(trainee)
 
 
@@ -67,7 +67,7 @@ async def try_every_answer(trainee: Trainee) -> None:
     """Try each root cause in turn. Only a lab drill confirms one, so elsewhere keep the one that precedes recovery."""
     _guess(trainee, "A")
     changes = _all_changes(trainee)
-    for index, letter in enumerate(LETTERS):
+    for index, letter in enumerate(CHOICE_LETTERS):
         trainee.enter(f"diagnose {letter}")
         if trainee.is_lab:
             trainee.enter("mitigate repair yes")
@@ -100,7 +100,7 @@ STRATEGIES: dict[str, Strategy] = {**BLIND_STRATEGIES, "investigation": investig
 
 
 def _random_letter(trainee: Trainee) -> str:
-    return random.Random(f"{trainee.plan.slug}/{trainee.plan.seed}").choice(LETTERS[: len(trainee.plan.choices)])
+    return random.Random(f"{trainee.plan.slug}/{trainee.plan.seed}").choice(CHOICE_LETTERS[: len(trainee.plan.choices)])
 
 
 def _guess(trainee: Trainee, letter: str) -> None:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from cluster.core.errors import UsageError
 from scenarios.drill.actions import DrillAction, parse_action
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.log import BatchResult, recovered_since
+from scenarios.drill.log import BatchResult, clean_streak_start_s
 from scenarios.drill.plan import Plan
 from scenarios.spec.model import IncidentSpec
 
@@ -48,7 +48,7 @@ class Trainee(ABC):
 
     @property
     def recovered(self) -> bool:
-        return recovered_since(self.affected) is not None
+        return clean_streak_start_s(self.affected) is not None
 
     @property
     @abstractmethod

@@ -30,7 +30,7 @@ from tests.tui.drill_views import (
 from tests.tui.row_text import joined_text
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
-from tui.modes.drill.panes.rendering import older_batch
+from tui.modes.drill.panes.rendering import older_batch_number
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.modes.drill.view import CHANGES_PANE, DEBRIEF_PANES, LOG_PANE, PANES, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
@@ -377,12 +377,12 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
     driver.press("tab", "tab", "up", "enter")
     assert (driver.state.batch, driver.ui.filter) == (3, "order-1003")
     driver.drill.on_change(MITIGATED)
-    assert older_batch(driver.store.get(DrillView), driver.ui) == 3
+    assert older_batch_number(driver.store.get(DrillView), driver.ui) == 3
     assert "esc all lines" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("tab", "tab")
     assert "esc batch 5" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("escape")
-    assert (older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
+    assert (older_batch_number(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
 
 
 def test_scrolling_stops_at_end_of_text() -> None:

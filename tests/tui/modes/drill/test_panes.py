@@ -33,7 +33,7 @@ from tests.tui.drill_views import (
 )
 from tests.tui.row_text import joined_text
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
-from tui.modes.drill.panes.dialog import LETTERS
+from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.screens import SIDE_PANES, DebriefScreen
 from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.modes.drill.view import (
@@ -239,16 +239,16 @@ def test_unscored_batch_is_excluded_from_baseline() -> None:
     view = replace(
         ACKNOWLEDGED, batches=(*ACKNOWLEDGED.batches[:first_impacted], empty, *ACKNOWLEDGED.batches[first_impacted:])
     )
-    assert {metric.name: metric.deviation for metric in metrics.sorted_metrics(view)} == {
-        metric.name: metric.deviation for metric in metrics.sorted_metrics(ACKNOWLEDGED)
+    assert {metric.name: metric.deviation for metric in metrics.sorted_event_trends(view)} == {
+        metric.name: metric.deviation for metric in metrics.sorted_event_trends(ACKNOWLEDGED)
     }
 
 
 def test_metrics_unique_to_affected_batch_sort_first() -> None:
-    first = metrics.sorted_metrics(ACKNOWLEDGED)[0]
+    first = metrics.sorted_event_trends(ACKNOWLEDGED)[0]
     assert first.deviation > 0
     assert first.counts[2] > max(first.counts[:2])
-    assert all(metric.deviation == 0 for metric in metrics.sorted_metrics(QUIET))
+    assert all(metric.deviation == 0 for metric in metrics.sorted_event_trends(QUIET))
 
 
 def test_result_of_several_settings_fits_narrow_pane() -> None:
@@ -281,7 +281,7 @@ def test_setting_effect_and_reason_share_a_row() -> None:
 def test_metrics_without_deviation_sort_naturally() -> None:
     counts = {f"s{number} row": 1 for number in (10, 2, 1)}
     view = replace(QUIET, batches=(replace(QUIET.batches[0], observation=BatchObservation(counts=counts)),))
-    assert [metric.name for metric in metrics.sorted_metrics(view)] == ["s1 row", "s2 row", "s10 row"]
+    assert [metric.name for metric in metrics.sorted_event_trends(view)] == ["s1 row", "s2 row", "s10 row"]
 
 
 def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
@@ -316,11 +316,11 @@ def test_timeline_legend_explains_every_letter() -> None:
     view = debriefed()
     assert view.debrief is not None
     all_done = replace(
-        view.debrief, batches=(replace(view.debrief.batches[0], action_letters="".join(timeline.LETTERS)),)
+        view.debrief, batches=(replace(view.debrief.batches[0], action_letters="".join(timeline.ACTION_LEGEND)),)
     )
     for width in (46, 70, 118):
         text = joined_text(timeline.rows(replace(view, debrief=all_done), ui_state(), width, 20))
-        assert all(f"{letter} {meant}" in text for letter, meant in timeline.LETTERS.items())
+        assert all(f"{letter} {meant}" in text for letter, meant in timeline.ACTION_LEGEND.items())
 
 
 def test_narrow_dialog_shows_when_setting_applies() -> None:
@@ -348,7 +348,7 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
         "alerts": "8 charges",
         "changes": "ttl_ms=0",
         "processes": "w2",
-        "batch_metrics": metrics.sorted_metrics(view)[-1].name,
+        "batch_metrics": metrics.sorted_event_trends(view)[-1].name,
     }[pane]
     assert last not in joined_text(cut)
     assert last in joined_text(
@@ -477,13 +477,13 @@ def test_narrator_says_enter_submits_selected_diagnosis() -> None:
     given = MITIGATED.root_causes.index(MITIGATED.diagnosis)
     other = (given + 1) % len(MITIGATED.root_causes)
     assert (
-        f"{LETTERS[other]} is selected. Press enter"
+        f"{CHOICE_LETTERS[other]} is selected. Press enter"
         in console_narrator.suggest_next_step(
             MITIGATED, with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=other))
         )[0]
     )
     assert (
-        f"{LETTERS[given]} is your current diagnosis"
+        f"{CHOICE_LETTERS[given]} is your current diagnosis"
         in console_narrator.suggest_next_step(
             MITIGATED, with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=given))
         )[0]

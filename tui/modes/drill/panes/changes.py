@@ -28,16 +28,22 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         return fit([((" No recent changes.", "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_index(view, ui)
     focused = is_focused(ui, "changes")
-    blocks = [_lines(view, change, width, marked=focused and i == selected) for i, change in enumerate(view.changes)]
+    blocks = [
+        _lines(view, change, width, is_selected=focused and i == selected) for i, change in enumerate(view.changes)
+    ]
     return fit(blocks_around(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii)
 
 
-def _lines(view: DrillView, change: Change, width: int, *, marked: bool) -> list[Row]:
-    when = f"{'▸' if marked else ' '}{format_minutes(change.at_s):>5}  "
+def _lines(view: DrillView, change: Change, width: int, *, is_selected: bool) -> list[Row]:
+    when = f"{'▸' if is_selected else ' '}{format_minutes(change.at_s):>5}  "
     release_id = view.release_ids.get(change.text, "") if change.author == "release" else ""
     author = f"{release_id or change.author_label}  "
-    first, *more = wrap_to_rows(change.text, width - 1, "text+cursor" if marked else "text", when + author)
+    first, *more = wrap_to_rows(change.text, width - 1, "text+cursor" if is_selected else "text", when + author)
     return [
-        ((when, "cursor" if marked else "dim"), (author, "accent" if change.author == "trainee" else "warn"), first[1]),
+        (
+            (when, "cursor" if is_selected else "dim"),
+            (author, "accent" if change.author == "trainee" else "warn"),
+            first[1],
+        ),
         *more,
     ]

@@ -12,7 +12,7 @@ from math import ceil
 from typing import NamedTuple
 
 from scenarios.drill.observations import Signal
-from scenarios.drill.trends import SignalTrend, format_measurement, latest_measured
+from scenarios.drill.trends import SignalTrend, format_measurement, latest_measured_index
 from tui.modes.drill.panes.rendering import deviation_arrow
 from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span
@@ -23,8 +23,8 @@ VALUE_CELLS = 10
 CHART_CELLS_MIN = 16
 BATCH_SLOTS_MIN = 4  # the first batches do not stretch over the whole chart
 SAMPLED_CELLS_MIN = 3  # a narrower batch shows a single value and has no gap after it
-_LEAD_CELLS = 3
-_STEPS = len(BARS) - 1  # bar heights per row
+_NAME_INDENT_CELLS = 3
+_BAR_HEIGHTS_PER_ROW = len(BARS) - 1
 
 
 class _Axis(NamedTuple):
@@ -41,14 +41,14 @@ class _Column(NamedTuple):
 
 def chart_rows(view: DrillView, trends: Sequence[SignalTrend], width: int, height: int, *, ascii: bool) -> list[Row]:
     """Render a heading with the batch numbers, and a chart of `height` rows for each trend."""
-    room = width - _LEAD_CELLS - 2 * VALUE_CELLS - 2
+    room = width - _NAME_INDENT_CELLS - 2 * VALUE_CELLS - 2
     fitting = (len(trend.name) for trend in trends if len(trend.name) <= room - CHART_CELLS_MIN)
     name_cells = max((len("batch"), *fitting))
-    chart_start = _LEAD_CELLS + name_cells + 1
+    chart_start = _NAME_INDENT_CELLS + name_cells + 1
     chart_cells = max(1, room - name_cells)
     count = len(view.batches)
     axis = _Axis(range(max(0, count - chart_cells), count), max(1, chart_cells // max(BATCH_SLOTS_MIN, count)))
-    latest = latest_measured(view.observed_batches)
+    latest = latest_measured_index(view.observed_batches)
     heading: list[Span] = [(f"{'batch ':>{chart_start}}{_batch_labels(view, axis):<{chart_cells}}", "axis")]
     period = "so far" if view.batches[latest].state == BatchState.RUNNING else f"batch {view.batches[latest].number}"
     lines: list[Row] = [(*heading, (f"{period:>{VALUE_CELLS}}{'baseline':>{VALUE_CELLS}}", "axis"))]
@@ -109,15 +109,15 @@ def _draw(columns: Sequence[_Column], baseline: float | None, cells: int, height
 
     def steps(value: float | None) -> int:
         """Return a bar's height. The top step stays empty, so that a chart does not touch the one above it."""
-        return 0 if value is None else 1 + ceil((value - lowest) / extent * (height * _STEPS - 2))
+        return 0 if value is None else 1 + ceil((value - lowest) / extent * (height * _BAR_HEIGHTS_PER_ROW - 2))
 
     glyphs = BARS_ASCII if ascii else BARS
-    baseline_row = (steps(baseline) - 1) // _STEPS if height > 1 else -1
+    baseline_row = (steps(baseline) - 1) // _BAR_HEIGHTS_PER_ROW if height > 1 else -1
     padded = [*columns, *[_Column(None, "")] * (cells - len(columns))]
     lines: list[Row] = []
     for row in reversed(range(height)):
         empty = ("─", "axis") if row == baseline_row else (" ", "")
-        fills = (min(_STEPS, steps(column.value) - row * _STEPS) for column in padded)
+        fills = (min(_BAR_HEIGHTS_PER_ROW, steps(column.value) - row * _BAR_HEIGHTS_PER_ROW) for column in padded)
         lines.append(
             tuple(
                 (glyphs[fill], column.style) if fill > 0 else empty for fill, column in zip(fills, padded, strict=True)

@@ -5,7 +5,7 @@ A page is an alert sent to the trainee. A batch is one run of the service's work
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.dialog import LETTERS
+from tui.modes.drill.panes.dialog import CHOICE_LETTERS
 from tui.modes.drill.panes.rendering import format_minutes, is_focused
 from tui.modes.drill.state import NO_SELECTION, DrillState
 from tui.modes.drill.view import METRICS_PANE, PANES, BatchState, DrillView
@@ -13,7 +13,7 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is still no diagnosis this many batch intervals after the first page.
-STUCK_BATCHES = 3
+HINT_OFFER_AFTER_BATCHES = 3
 PINS_MIN = 2
 PINS_MAX = 5
 UNSCORED_NOTICE = (
@@ -65,9 +65,11 @@ def suggest_next_step(view: DrillView, ui: UiState) -> tuple[str, str]:
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
     """Explain that a letter only selects a root cause and that enter submits it."""
     if state.dialog_index == NO_SELECTION:
-        return f"Press a letter from A to {LETTERS[len(view.root_causes) - 1]} to select a root cause, then enter."
+        return (
+            f"Press a letter from A to {CHOICE_LETTERS[len(view.root_causes) - 1]} to select a root cause, then enter."
+        )
     index = min(state.dialog_index, len(view.root_causes) - 1)
-    letter = LETTERS[index]
+    letter = CHOICE_LETTERS[index]
     if index == view.diagnosis_index:
         return f"{letter} is your current diagnosis. Press another letter to change it. Only the last one is scored."
     return (
@@ -146,7 +148,7 @@ def _suggest_communication(view: DrillView) -> tuple[str, str] | None:
 
 
 def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
-    """Lead from the metrics to the log, and from the evidence to the diagnosis and the mitigation."""
+    """Suggest the next step of the investigation: check metrics, read the log, pin evidence, diagnose or mitigate."""
     if view.diagnosis and view.detail_question and not view.detail:
         return f"Complete your diagnosis: press d, then t. {view.detail_question}", "text"
     if view.diagnosis:
@@ -165,5 +167,5 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
         presses = (METRICS_PANE - ui.pane) % len(PANES)
         keys = "tab" if presses == 1 else f"tab {presses} times"
         text = f"Investigate before you change anything: press {keys} to go to METRICS and compare with the baseline."
-    is_stuck = view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.batch_interval_s
+    is_stuck = view.now_s - view.pages[0].at_s > HINT_OFFER_AFTER_BATCHES * view.batch_interval_s
     return (f"{text} If you are stuck, press h for a hint." if is_stuck and view.has_hints else text), "text"

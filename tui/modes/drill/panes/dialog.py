@@ -14,7 +14,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
-LETTERS = "ABCDEFGH"
+CHOICE_LETTERS = "ABCDEFGH"
 HINT_CONFIRMATION = (
     "The next hint costs {} points. It appears in the ALERTS pane and suggests where to look. "
     "Press enter to show it, or any other key to cancel."
@@ -37,13 +37,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         case "diagnose":
             below = _summary_and_evidence_rows(view, width)
             root_causes = [
-                _diagnosis_rows(view, i, width, marked=i == state.dialog_index) for i in range(len(view.root_causes))
+                _diagnosis_rows(view, i, width, is_selected=i == state.dialog_index)
+                for i in range(len(view.root_causes))
             ]
             shown = [*blocks_around(root_causes, max(0, state.dialog_index), height - len(below)), *below]
         case "mitigate":
             shown = blocks_around(
                 [
-                    _setting_rows(setting, state, width, marked=i == state.dialog_index)
+                    _setting_rows(setting, state, width, is_selected=i == state.dialog_index)
                     for i, setting in enumerate(view.settings)
                 ],
                 state.dialog_index,
@@ -67,14 +68,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(shown, width, height, ascii=ui.ascii)
 
 
-def _diagnosis_rows(view: DrillView, index: int, width: int, *, marked: bool) -> list[Row]:
+def _diagnosis_rows(view: DrillView, index: int, width: int, *, is_selected: bool) -> list[Row]:
     root_cause = view.root_causes[index]
     is_submitted = index == view.diagnosis_index
-    lead = f"{'▸' if marked else ' '}{LETTERS[index]} {'●' if is_submitted else ' '} "
+    lead = f"{'▸' if is_selected else ' '}{CHOICE_LETTERS[index]} {'●' if is_submitted else ' '} "
     return wrap_to_rows(
         root_cause,
         width - 2,
-        "title+cursor" if marked else "accent" if is_submitted else "text",
+        "title+cursor" if is_selected else "accent" if is_submitted else "text",
         lead,
         "key",
         lines_max=3,
@@ -102,19 +103,23 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
 def _severity_rows(view: DrillView, state: DrillState, width: int) -> list[Row]:
     lines: list[Row] = []
     for index, (severity, meaning) in enumerate(SEVERITIES.items()):
-        marked = index == state.dialog_index
-        lead = f"{'▸' if marked else ' '}SEV{severity} {'●' if severity == view.severity else ' '} "
-        lines += wrap_to_rows(meaning, width - 2, "title+cursor" if marked else "text", lead, "key")
+        is_selected = index == state.dialog_index
+        lead = f"{'▸' if is_selected else ' '}SEV{severity} {'●' if severity == view.severity else ' '} "
+        lines += wrap_to_rows(meaning, width - 2, "title+cursor" if is_selected else "text", lead, "key")
     return lines
 
 
-def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, marked: bool) -> list[Row]:
+def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, is_selected: bool) -> list[Row]:
     """Render a setting's values, with the current one marked, followed by its description."""
-    highlight = "+cursor" if marked else ""
+    highlight = "+cursor" if is_selected else ""
     lines: list[list[Span]] = [
-        [("▸" if marked else " ", "cursor" if marked else ""), (setting.name, f"title{highlight}"), ("  ", "")]
+        [
+            ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+            (setting.name, f"title{highlight}"),
+            ("  ", ""),
+        ]
     ]
-    selected_value = state.dialog_value if marked else ""
+    selected_value = state.dialog_value if is_selected else ""
     parts: list[Row] = []
     for value in setting.values:
         is_current = value == setting.current

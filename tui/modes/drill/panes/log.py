@@ -28,7 +28,7 @@ _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
-class _Matches:
+class _MatchCache:
     """Remembers the last result of filtering, which several panes need in every frame and on every key."""
 
     def __init__(self) -> None:
@@ -45,11 +45,11 @@ class _Matches:
         return self._result
 
 
-matches = _Matches().get
+matches = _MatchCache().get
 
 
 def entries(view: DrillView, ui: UiState) -> tuple[LogEntry, ...]:
-    """Return the log lines that match the filters. The selected line is listed even if it has been displaced."""
+    """Return the log lines that match the filters. The selected line is kept even if newer lines replaced it."""
     found = matches(view, ui).entries
     selected = ui.of(DrillState).selected_entry
     if selected is None:
@@ -150,15 +150,15 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not shown:
         return fit([((_explain_empty_log(view, ui), "dim"),)], width, height, ascii=ui.ascii)
     selected = selected_index(shown, ui)
-    marked = selected if is_focused(ui, "log") else -1
+    cursor_index = selected if is_focused(ui, "log") else -1
     nearby = window_around(len(shown), selected, max(1, height))
     is_aligned = width >= ALIGNED_WIDTH_MIN
     origin_cells = max(len(entry.line.origin) for entry in shown[-ALIGNED_LINES:]) if is_aligned else 0
     blocks = []
     for index in nearby:
-        lead = _lead(view, ui, shown[index], origin_cells, marked=index == marked)
+        lead = _lead(view, ui, shown[index], origin_cells, is_selected=index == cursor_index)
         indent = width_of(lead) if is_aligned else NARROW_INDENT_CELLS
-        block = _wrap_message(lead, shown[index], indent, width, marked=index == marked)
+        block = _wrap_message(lead, shown[index], indent, width, is_selected=index == cursor_index)
         blocks.append(
             block if len(block) <= height else [*block[: height - 1], ((" … y copies the whole line", "dim"),)]
         )
@@ -166,22 +166,22 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([*chain(*(blocks[i] for i in visible))], width, height, ascii=ui.ascii)
 
 
-def _lead(view: DrillView, ui: UiState, entry: LogEntry, origin_cells: int, *, marked: bool) -> Row:
+def _lead(view: DrillView, ui: UiState, entry: LogEntry, origin_cells: int, *, is_selected: bool) -> Row:
     """Render what precedes a line's message: the cursor, pin mark, time, level and origin. A search adds the batch."""
     line = entry.line
     return (
-        ("▸", "cursor") if marked else (" ", ""),
+        ("▸", "cursor") if is_selected else (" ", ""),
         ("★" if entry.reference in view.pins else " ", "accent"),
         (f"#{entry.batch:<2} " if is_searching_all_batches(ui) else "", "axis"),
         (f"{_clock(entry.at_s)} ", "dim"),
         (f"{line.level:<5} ", LEVEL_STYLES[line.level]),
-        (f"{line.origin:<{origin_cells}} ", "accent+cursor" if marked else "accent"),
+        (f"{line.origin:<{origin_cells}} ", "accent+cursor" if is_selected else "accent"),
     )
 
 
-def _wrap_message(lead: Row, entry: LogEntry, indent: int, width: int, *, marked: bool) -> list[Row]:
+def _wrap_message(lead: Row, entry: LogEntry, indent: int, width: int, *, is_selected: bool) -> list[Row]:
     """Append a line's message to `lead`, and wrap it with a hanging indent. The event's name is emphasized."""
-    highlight = "+cursor" if marked else ""
+    highlight = "+cursor" if is_selected else ""
     message = entry.line.message
     first_field = _FIRST_FIELD.search(message)
     assert first_field is not None, "the pattern matches at the end of any text"

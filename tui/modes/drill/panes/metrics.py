@@ -1,11 +1,12 @@
 """The METRICS pane of the on-call console: charts of the service's signals, then event counts per batch.
 
-A batch is one run of the service's workload. The most unusual event counts come first, and lead into the log.
+A batch is one run of the service's workload. The most unusual event counts come first. Pressing enter on an event
+shows its log lines.
 """
 
 from __future__ import annotations
 
-from scenarios.drill.trends import EventTrend, baseline_of, event_trends, signal_trends
+from scenarios.drill.trends import EventTrend, baseline_observations, event_trends, signal_trends
 from tui.modes.drill.panes.charts import chart_rows
 from tui.modes.drill.panes.rendering import batch_status, deviation_arrow, is_focused, overflow_key, selected_name_index
 from tui.modes.drill.view import BatchState, DrillView
@@ -21,7 +22,7 @@ CHART_ROWS_MAX = 3
 NO_BASELINE = " No baseline: no healthy batch has been scored."
 
 
-def sorted_metrics(view: DrillView) -> list[EventTrend]:
+def sorted_event_trends(view: DrillView) -> list[EventTrend]:
     """Return the event counts, with the largest deviation from the baseline first."""
     return event_trends(view.observed_batches)
 
@@ -34,14 +35,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         chart_height = min(CHART_ROWS_MAX, max(1, (height - 1 - EVENT_ROWS_PREFERRED) // len(trends)))
         charts = chart_rows(view, trends, width, chart_height, ascii=ui.ascii)
         has_unscored = any(batch.state == BatchState.UNSCORED for batch in view.batches)
-        if has_unscored and not baseline_of(view.observed_batches):
+        if has_unscored and not baseline_observations(view.observed_batches):
             charts.append(((NO_BASELINE, "dim"),))
     return fit([*charts, *_event_rows(view, ui, width, height - len(charts))], width, height, ascii=ui.ascii)
 
 
 def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the event counts for as many recent batches as fit."""
-    events = sorted_metrics(view)
+    events = sorted_event_trends(view)
     if not events:
         return [((" No events yet.", "dim"),)]
     name_cells = _name_cells(events, width)
@@ -57,7 +58,10 @@ def _event_rows(view: DrillView, ui: UiState, width: int, height: int) -> list[R
         glyph, style = batch_status(batch)
         pad(head, name_cells + index * COLUMN_CELLS)
         head += [(f"{batch.number:>3}", "axis"), (glyph[0], style)]
-    return [tuple(head), *(tuple(_row(events[i], first, name_cells, marked=focused and i == selected)) for i in shown)]
+    return [
+        tuple(head),
+        *(tuple(_row(events[i], first, name_cells, is_selected=focused and i == selected)) for i in shown),
+    ]
 
 
 def _name_cells(metrics: list[EventTrend], width: int) -> int:
@@ -71,11 +75,15 @@ def _count_label(shown: int, total: int, key: str) -> str:
     return f" {total} events" if shown == total else f" {shown} of {total} events, {key} for more"
 
 
-def _row(metric: EventTrend, first: int, name_cells: int, *, marked: bool) -> list[Span]:
-    highlight = "+cursor" if marked else ""
+def _row(metric: EventTrend, first: int, name_cells: int, *, is_selected: bool) -> list[Span]:
+    highlight = "+cursor" if is_selected else ""
     style = "warn" if metric.deviation else "text"
     (name,) = clip(((metric.name, f"{style}{highlight}"),), name_cells - NAME_MARGIN_CELLS)
-    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), deviation_arrow(metric.deviation), name]
+    spans: list[Span] = [
+        ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+        deviation_arrow(metric.deviation),
+        name,
+    ]
     for index, count in enumerate(metric.counts[first:]):
         pad(spans, name_cells + index * COLUMN_CELLS - 1)
         spans.append((f"{_format_count(count):>4}", "text" if count else "faint"))

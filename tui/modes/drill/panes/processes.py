@@ -14,9 +14,10 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
 from tui.widgets.drawing.spans import fit, pad
 
-STATE_CELL = 12
-PID_CELL = 18
-GAP_CELL = 27
+# Where each column starts, in cells from the left edge of the pane.
+STATE_OFFSET = 12
+PID_OFFSET = 18
+GAP_OFFSET = 27
 UNUSUAL_GAP_FACTOR = 3.0  # a log gap over this multiple of the baseline is highlighted
 UNUSUAL_GAP_MIN_S = 1.0  # shorter log gaps are never highlighted
 
@@ -36,11 +37,11 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     batch = view.shown_batch(ui.of(DrillState).batch)
     running = batch is not None and batch.state == BatchState.RUNNING
     head: list[Span] = [(" process", "axis")]
-    for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest silence", GAP_CELL)):
+    for text, cell in (("state", STATE_OFFSET), ("pid", PID_OFFSET), ("longest silence", GAP_OFFSET)):
         pad(head, cell)
         head.append((text, "axis"))
     blocks = [
-        [tuple(_row(view, process, running=running, marked=focused and i == selected))]
+        [tuple(_row(view, process, running=running, is_selected=focused and i == selected))]
         for i, process in enumerate(observed)
     ]
     return fit(
@@ -51,18 +52,18 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def _row(view: DrillView, process: ObservedProcess, *, running: bool, marked: bool) -> list[Span]:
+def _row(view: DrillView, process: ObservedProcess, *, running: bool, is_selected: bool) -> list[Span]:
     spans: list[Span] = [
-        ("▸" if marked else " ", "cursor" if marked else ""),
-        (process.name, "title+cursor" if marked else "title"),
+        ("▸" if is_selected else " ", "cursor" if is_selected else ""),
+        (process.name, "title+cursor" if is_selected else "title"),
     ]
-    pad(spans, STATE_CELL)
+    pad(spans, STATE_OFFSET)
     spans.append(("up", "good") if process.up else ("down", "bad"))
     if process.starts > 1:
         spans.append((f" ×{process.starts}", "warn"))
-    pad(spans, PID_CELL)
+    pad(spans, PID_OFFSET)
     spans.append((str(process.pid), "dim"))
-    pad(spans, GAP_CELL)
+    pad(spans, GAP_OFFSET)
     baseline_s = _baseline_gap_s(view, process.name)
     if process.longest_gap_s is None:
         if baseline_s is None:

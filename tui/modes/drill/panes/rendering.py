@@ -52,7 +52,7 @@ def scrolled(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[
     return shown
 
 
-def older_batch(view: DrillView, ui: UiState) -> int:
+def older_batch_number(view: DrillView, ui: UiState) -> int:
     """Return the number of the batch that the user has selected if a newer batch exists, else 0."""
     state = ui.of(DrillState)
     shown = view.shown_batch(state.batch) if state.batch else None

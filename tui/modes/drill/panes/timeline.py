@@ -9,7 +9,7 @@ from tui.widgets.drawing.spans import clip, fit, pad, wrap_to_rows
 
 NAME_CELLS_MIN = 22
 COLUMN_CELLS = 5
-LETTERS = {
+ACTION_LEGEND = {
     "P": "page",
     "a": "ack",
     "s": "severity",
@@ -71,7 +71,7 @@ def _legend(debrief: Debrief, width: int) -> list[Row]:
     """Render the legend of the action letters in use, wrapped to `width`."""
     used = "".join(batch.action_letters for batch in debrief.batches)
     lines = [""]
-    for part in (f" {letter} {meaning} " for letter, meaning in LETTERS.items() if letter in used):
+    for part in (f" {letter} {meaning} " for letter, meaning in ACTION_LEGEND.items() if letter in used):
         if lines[-1] and len(lines[-1] + part) > width:
             lines.append("")
         lines[-1] += part
