@@ -1,9 +1,11 @@
 """Sends client requests, matches and validates their responses, and records the history.
 
 Invariants:
-- Every operation completes, at the latest `LATE_US` after its timeout. One left open would stall the live checker.
-- A process has one operation at a time. After a timeout or an indefinite error, its client continues as a new one.
-- A read never ends as `info`, because it has no effect.
+- Every operation completes within `LATE_RESPONSE_WINDOW_US` of its timeout. An operation that stayed open would stall
+  the live checker.
+- A history *process* (a logical client, as in Jepsen) has at most one open operation. After a timeout or an
+  indefinite error, the client continues under a new process number.
+- A read never ends as `info` (outcome unknown). A read has no effect, so it can safely be recorded as `fail`.
 """
 
 from __future__ import annotations
@@ -33,8 +35,8 @@ from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
 from cluster.telemetry.control import NOT_SWAPPED, HistoryLine
 
-# How long a timed-out write stays open for a late response. With slow nodes, these are most of the evidence.
-LATE_US: Final[Micros] = 5 * SECOND
+# How long a timed-out write waits for a late response. If nodes are slow, most known outcomes come from late responses.
+LATE_RESPONSE_WINDOW_US: Final[Micros] = 5 * SECOND
 SETUP_CLIENT: Final = "c0"
 
 _CLIENT_NAME = re.compile(r"c(0|[1-9][0-9]{0,8})\Z")
@@ -59,8 +61,8 @@ class Clients:
     """All clients of a run. `c0` is reserved for setup requests, which the engine handles.
 
     Attributes:
-        ready: The nodes that accept requests. A request to another node fails without being sent.
-        unsolicited: For each node, its responses that matched no request.
+        ready: The nodes that accept requests. A request to any other node fails without being sent.
+        unsolicited: For each node, the number of its responses that matched no request.
         silent_since_us: For each node, the lab time of the first request since its last output. The caller removes
             the entry when the node writes a line.
     """
@@ -84,8 +86,8 @@ class Clients:
     def create(self, node: NodeId) -> Client:
         return Client(node, self._new_process())
 
-    def create_unchecked(self) -> str:
-        """Return the name of a new client whose responses are ignored."""
+    def create_manual_client(self) -> str:
+        """Create a client for the `send` command, and return its name. Its responses are not checked."""
         name = f"c{self._new_process()}"
         self._ignored.add(name)
         return name
@@ -180,7 +182,7 @@ class Clients:
         for name, request in list(self._pending.items()):
             if request.on_done is not None and request.sent_us <= timed_out_before_us:
                 self._time_out(name, request, request.on_done)
-            elif request.sent_us <= timed_out_before_us - LATE_US:
+            elif request.sent_us <= timed_out_before_us - LATE_RESPONSE_WINDOW_US:
                 self._abandon(name)
 
     def _time_out(self, name: str, request: _Request, on_done: OnDone) -> None:

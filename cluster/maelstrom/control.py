@@ -1,4 +1,8 @@
-"""The messages between the supervisor and the router. They are never recorded, so they can change freely."""
+"""The messages between the supervisor and the router.
+
+These messages are never recorded, so their format can change. A `request` field is a sequence number that the
+matching `Response` repeats.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,7 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """The configuration of one start of a node. `epoch` is the start number."""
+    """The configuration of one node process. `epoch` increases each time the node is started."""
 
     node: NodeId
     epoch: int

@@ -56,7 +56,8 @@ class Engine:
 
     Attributes:
         paused: The nodes that a fault has paused. The caller maintains it.
-        finished_request: The request number of a `finish` command that awaits `confirm_finish`.
+        unconfirmed_finish_request: The request number of a `finish` command whose final reads are complete,
+            until `confirm_finish` responds to the command.
     """
 
     def __init__(self, spec: RouterSpec, clock: Clock, create_rng: Callable[[str], Rng]) -> None:
@@ -96,18 +97,18 @@ class Engine:
         self._sampler = TrafficSampler(self.network)
         self._finish_request: int | None = None
         self._final_reads: FinalReads | None = None
-        self.finished_request: int | None = None
+        self.unconfirmed_finish_request: int | None = None
         self.paused: set[NodeId] = set()
 
     # ---- processes --------------------------------------------------------------------------------------------------
 
     def connect(self, node: NodeId, epoch: int, pid: int) -> None:
-        self.network.set_up(node, True)
+        self.network.set_connected(node, True)
         self._initializer.begin(node, epoch, pid)
 
     def disconnect(self, node: NodeId) -> None:
         """Handle the end of a node's stdout. Its process may still be running."""
-        self.network.set_up(node, False)
+        self.network.set_connected(node, False)
         self._clients.ready.discard(node)
         self._leaders.forget(node)
         self._hangs.closed_us[node] = self._clock.lab_us
@@ -207,15 +208,15 @@ class Engine:
         if not self.network.is_frozen:
             (self._final_reads or self._generator).advance()
 
-    def tick(self, inspect: Callable[[NodeId], PipeState]) -> None:
+    def tick(self, inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Handle timeouts and report the message log. Call this about every 50 ms."""
         self._clients.expire()
-        self._initializer.expire(self.paused, inspect)
+        self._initializer.expire(self.paused, inspect_pipes)
         self._leaders.expire()
         is_intercepting = self.network.is_frozen or bool(self.network.held)
-        self._hangs.check(self._nodes if is_intercepting else self.paused, inspect)
+        self._hangs.check(self._nodes if is_intercepting else self.paused, inspect_pipes)
         self._report_congestion()
-        self.outbox.release_problems()
+        self.outbox.flush_problems()
         for event in self.network.log.take():
             self.outbox.emit(event)
         if self._finish_request is not None and self._final_reads is None and self._generator.is_idle:
@@ -235,7 +236,7 @@ class Engine:
             self.outbox.report_problem(inbox.name, "overflow", text, Severity.WARNING)
 
     def count_traffic(self) -> TrafficCounted:
-        """Return the counters, without those that come from pipes and processes."""
+        """Return the traffic counters. The caller adds the values that are measured on pipes and processes."""
         counts = self._sampler.sample(self._clock.machine_us)
         nodes = tuple(
             replace(
@@ -283,19 +284,19 @@ class Engine:
 
     def _end_final_reads(self) -> None:
         self._clients.abandon_timed_out()
-        self.finished_request = self._finish_request
+        self.unconfirmed_finish_request = self._finish_request
         self._finish_request = None
         self._final_reads = None
 
     def confirm_finish(self) -> None:
         """Respond to `finish` if the final reads are complete. Report the last counters before calling this."""
-        if self.finished_request is not None:
-            self.outbox.release_problems(everything=True)
-            self.outbox.send(Response(self.finished_request))
-            self.finished_request = None
+        if self.unconfirmed_finish_request is not None:
+            self.outbox.flush_problems(force=True)
+            self.outbox.send(Response(self.unconfirmed_finish_request))
+            self.unconfirmed_finish_request = None
 
     def _send_manually(self, command: own.Send) -> str:
-        sender = self._clients.create_unchecked()
+        sender = self._clients.create_manual_client()
         sent = []
         for number, node in enumerate(command.target, 1):
             body = {"msg_id": number, **msgspec.json.decode(command.body)}

@@ -11,16 +11,16 @@ from cluster.maelstrom.clients import Clients
 from cluster.maelstrom.outbox import Clock
 from cluster.maelstrom.workloads.base import Client, Operation, Workload
 
-CONVERGENCE_US: Final[Micros] = 10 * SECOND
+CONVERGENCE_TIMEOUT_US: Final[Micros] = 10 * SECOND
 _ROUND_INTERVAL_US: Micros = 250 * MS
 # A round that never ends, such as polls of a log that keeps growing, is cut off this long after the deadline.
-_OVERTIME_US: Micros = 5 * CONVERGENCE_US
+_ROUND_GRACE_US: Micros = 5 * CONVERGENCE_TIMEOUT_US
 # Operations that were due longer ago than this are skipped, so that a stall is not followed by a burst.
-_BACKLOG_US: Micros = 20 * MS
+_BACKLOG_MAX_US: Micros = 20 * MS
 
 
 class Generator:
-    """Starts each operation on a random idle client. Client number i always uses node number i modulo the count."""
+    """Starts each operation on a random idle client. Clients are assigned to nodes round-robin."""
 
     def __init__(
         self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], count: int, clock: Clock, rng: Rng
@@ -50,7 +50,7 @@ class Generator:
         """Start the operations that are due."""
         now_us = self._clock.lab_us
         while self._rate and self._idle and self._due_us <= now_us:
-            self._due_us = max(self._due_us, now_us - _BACKLOG_US) + 2 * self._rng.random() * SECOND / self._rate
+            self._due_us = max(self._due_us, now_us - _BACKLOG_MAX_US) + 2 * self._rng.random() * SECOND / self._rate
             client = self._idle.pop(self._rng.randrange(len(self._idle)))
             self._clients.invoke(client, self._workload.next_operation(client), partial(self._release, client))
 
@@ -61,8 +61,8 @@ class Generator:
 class FinalReads:
     """Repeats rounds of final reads until the running nodes converge, or a round has begun after the deadline.
 
-    The nodes have `CONVERGENCE_US`, plus the time in which a message can pass through all of them. Reads of a node
-    that is down fail, so that the checker does not assume that it has converged.
+    The deadline is `CONVERGENCE_TIMEOUT_US` plus one network latency per node. A read from a node that is down is
+    recorded as failed, so that the checker does not assume that the node has converged.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class FinalReads:
         self._clock = clock
         self._on_done = on_done
         self._readers = [clients.create(node) for node in nodes]
-        self._deadline_us = clock.lab_us + CONVERGENCE_US + len(nodes) * latency_us
+        self._deadline_us = clock.lab_us + CONVERGENCE_TIMEOUT_US + len(nodes) * latency_us
         self._is_last_round = False
         self._round_due_us: Micros | None = clock.lab_us  # None during a round
         self._rounds: dict[Client, Iterator[Operation]] = {}
@@ -114,7 +114,7 @@ class FinalReads:
         operation = next(self._rounds[reader], None)
         if operation is None:
             self._succeeded.append(reader.node)
-        if operation is None or self._clock.lab_us > self._deadline_us + _OVERTIME_US:
+        if operation is None or self._clock.lab_us > self._deadline_us + _ROUND_GRACE_US:
             del self._rounds[reader]
         else:
             self._clients.invoke(reader, operation, partial(self._handle_result, reader), is_final=True)

@@ -15,7 +15,7 @@ from cluster.maelstrom.initialization import PipeState
 from cluster.maelstrom.outbox import Clock, Outbox
 
 # Shorter than the usual client timeout, so that a hang just before the end of a run is still reported.
-HANG_US: Final[Micros] = 4 * SECOND
+HANG_THRESHOLD_US: Final[Micros] = 4 * SECOND
 # The end of stdout is usually the first sign of an exit, which is reported a moment later.
 _EXIT_DELAY_US: Micros = SECOND
 _CHECK_INTERVAL_US: Micros = 500 * MS
@@ -32,38 +32,38 @@ class HangDetector:
         self._clients = clients
         self._clock = clock
         self._outbox = outbox
-        self._excused_us = dict.fromkeys(nodes, 0)  # when each node was last unable to work
+        self._last_exempt_us = dict.fromkeys(nodes, 0)  # when each node was last unable to work
         self._hung: set[NodeId] = set()
         self._due_us: Micros = 0
         self.closed_us: dict[NodeId, Micros] = {}
 
-    def check(self, excused: Collection[NodeId], inspect: Callable[[NodeId], PipeState]) -> None:
-        """Report new hangs. The `excused` nodes cannot work at the moment, for example because they are paused."""
+    def check(self, exempt: Collection[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
+        """Report new hangs. Skip the `exempt` nodes, which are not expected to make progress, such as paused nodes."""
         now_us = self._clock.lab_us
-        self._excused_us |= dict.fromkeys(excused, now_us)
+        self._last_exempt_us |= dict.fromkeys(exempt, now_us)
         if now_us < self._due_us:
             return
         self._due_us = now_us + _CHECK_INTERVAL_US
-        for node, excused_us in self._excused_us.items():
-            symptom = self._diagnose(node, inspect) if self._is_overdue(excused_us) else ""
+        for node, last_exempt_us in self._last_exempt_us.items():
+            symptom = self._diagnose(node, inspect_pipes) if self._is_overdue(last_exempt_us) else ""
             if not symptom:
                 self._hung.discard(node)
             elif node not in self._hung:
                 self._hung.add(node)
                 self._outbox.report_problem(node, "hang", f"{node} {symptom}", Severity.WARNING)
 
-    def _is_overdue(self, since_us: Micros | None, limit_us: Micros = HANG_US) -> bool:
+    def _is_overdue(self, since_us: Micros | None, limit_us: Micros = HANG_THRESHOLD_US) -> bool:
         return since_us is not None and self._clock.lab_us - since_us >= limit_us
 
-    def _diagnose(self, node: NodeId, inspect: Callable[[NodeId], PipeState]) -> str:
+    def _diagnose(self, node: NodeId, inspect_pipes: Callable[[NodeId], PipeState]) -> str:
         """Return the symptom of a hang, or ""."""
         if self._is_overdue(self.closed_us.get(node), _EXIT_DELAY_US):
             return "closed its stdout without exiting, and is treated as down"
         if node not in self._clients.ready:
             return ""
-        pipes = inspect(node)
-        duration = f"{HANG_US // SECOND} s"
-        if pipes.unread_age_us >= HANG_US:
+        pipes = inspect_pipes(node)
+        duration = f"{HANG_THRESHOLD_US // SECOND} s"
+        if pipes.unread_age_us >= HANG_THRESHOLD_US:
             return f"has left input on stdin unread for {duration}; it is blocked or overloaded"
         if not self._is_overdue(self._clients.silent_since_us.get(node)):
             return ""

@@ -65,7 +65,11 @@ class Initializer:
         self.handshakes: dict[NodeId, _Handshake] = {}
 
     def begin(self, node: NodeId, epoch: int, pid: int) -> None:
-        """Initialize a new process. The first ones wait for each other, so that no message precedes an `init`."""
+        """Start the handshake with a new process.
+
+        At the start of a run, `init` is sent only when all nodes have started, so that no node receives a peer's
+        message before its own `init`.
+        """
         self.handshakes[node] = _Handshake(epoch, pid)
         if self._has_sent_init or len(self.handshakes) == len(self._nodes):
             self._has_sent_init = True
@@ -121,13 +125,13 @@ class Initializer:
         self._has_started |= len(self._ready) == len(self._nodes)
         self._outbox.emit(NodeReady(node, self._clock.machine_us, handshake.epoch, handshake.pid, 0, 0))
 
-    def expire(self, paused: set[NodeId], inspect: Callable[[NodeId], PipeState]) -> None:
+    def expire(self, paused: set[NodeId], inspect_pipes: Callable[[NodeId], PipeState]) -> None:
         """Fail the handshakes that have timed out. The timeout restarts while a fault pauses the node."""
         for node, handshake in list(self.handshakes.items()):
             if node in paused:
                 handshake.sent_us = self._clock.lab_us
             elif handshake.request_type and self._clock.lab_us - handshake.sent_us >= self._timeout_us:
-                self._fail(node, self._explain_timeout(node, handshake, inspect(node)))
+                self._fail(node, self._explain_timeout(node, handshake, inspect_pipes(node)))
 
     def _explain_timeout(self, node: NodeId, handshake: _Handshake, pipes: PipeState) -> str:
         request = handshake.request_type

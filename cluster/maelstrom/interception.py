@@ -106,15 +106,15 @@ class Interceptor:
         if len(self._rules) >= RULES_MAX:
             raise UsageError(f"too many rules (maximum {RULES_MAX}): remove them with 'hold off' or 'break off'")
         self._rules.append(_ActiveRule(rule))
-        self._publish()
+        self._publish_state()
         return rule.canonical()
 
     def _clear_rules(self, kind: str) -> str:
         self._rules = [active for active in self._rules if active.rule.verb != kind]
-        self._publish()
+        self._publish_state()
         return f"hold off; messages delivered: {self._deliver_held()}" if kind == "hold" else "breakpoints removed"
 
-    def _publish(self) -> None:
+    def _publish_state(self) -> None:
         self._network.should_hold = self._should_hold if self._rules else None
         rules = tuple(active.text for active in self._rules)
         self._outbox.emit(
@@ -141,7 +141,7 @@ class Interceptor:
         else:
             message.is_manual = True
         if active.rule.times or self._stopped_at is message:
-            self._publish()
+            self._publish_state()
         return True
 
     def _select(self, number: int) -> Message:
@@ -158,7 +158,7 @@ class Interceptor:
         self._network.withdraw(message)
         if message is self._stopped_at:
             self._stopped_at = None
-            self._publish()
+            self._publish_state()
 
     def _deliver(self, message: Message) -> str:
         reason = self._network.deliver_now(message)
@@ -167,7 +167,7 @@ class Interceptor:
     def _deliver_held(self) -> int:
         messages = self._network.withdraw_held()
         self._stopped_at = None
-        self._publish()
+        self._publish_state()
         return sum(not self._network.deliver_now(message) for message in messages)
 
     def _edit(self, message: Message, edit: own.Edit) -> str:

@@ -20,7 +20,7 @@ from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.telemetry.events import RoleReported
 
 # A claim ends after this long without a message. It is several times the slowest usual heartbeat interval.
-SILENCE_US: Final[Micros] = 3 * SECOND
+CLAIM_TIMEOUT_US: Final[Micros] = 3 * SECOND
 
 _DEFAULT_TYPES = frozenset(
     spelling
@@ -46,14 +46,17 @@ class _Claim:
 
 
 class LeaderTracker:
-    """Emits `RoleReported` when the leader changes. Call `observe` for messages between nodes of one of the `types`."""
+    """Emits `RoleReported` when the leader changes.
 
-    def __init__(self, nodes: int, kind: str, term_field: str, clock: Clock, outbox: Outbox) -> None:
-        self.types = frozenset((kind,)) if kind else _DEFAULT_TYPES
-        self._nodes = nodes
+    Call `observe` for each message between nodes whose type is in `types`.
+    """
+
+    def __init__(self, node_count: int, message_type: str, term_field: str, clock: Clock, outbox: Outbox) -> None:
+        self.types = frozenset((message_type,)) if message_type else _DEFAULT_TYPES
+        self._node_count = node_count
         self._clock = clock
         self._outbox = outbox
-        names = {"term": term_field or "(no field)", "capitalized": "(no alternative)" if kind else "Term"}
+        names = {"term": term_field or "(no field)", "capitalized": "(no alternative)" if message_type else "Term"}
         body = msgspec.defstruct("Body", [(name, Any, None) for name in names], rename=names)
         line = msgspec.defstruct("Line", [("body", body)])
         self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(line).decode
@@ -64,6 +67,7 @@ class LeaderTracker:
 
     @property
     def stale_leaders(self) -> dict[NodeId, int]:
+        """Return the term of each node that claims leadership but is not the current leader."""
         claims = self._claims.items()
         return {node: claim.term for node, claim in claims if claim.is_established and node != self.leader}
 
@@ -77,7 +81,7 @@ class LeaderTracker:
         claim.last_us = self._clock.lab_us
         if not claim.is_established:
             claim.receivers.add(message.dest)
-            if 2 * len(claim.receivers) >= self._nodes:
+            if 2 * len(claim.receivers) >= self._node_count:
                 claim.is_established = True
                 self._establish(message.sender, term, f"sent {message.type} to {len(claim.receivers)} nodes")
 
@@ -89,16 +93,16 @@ class LeaderTracker:
         term = body.capitalized if body.term is None else body.term
         return term if type(term) is int and 0 < term < _TERM_MAX else 0
 
-    def _establish(self, node: NodeId, term: int, why: str) -> None:
+    def _establish(self, node: NodeId, term: int, reason: str) -> None:
         if term < self._term:
             return
         # Of two nodes, a follower that responds without `in_reply_to` would look like a second leader.
-        if term and term == self._term and node != self._leader_of_term and self._nodes > 2:
+        if term and term == self._term and node != self._leader_of_term and self._node_count > 2:
             text = f"{self._leader_of_term} and {node} both acted as leader in term {term}"
             self._outbox.report_problem(node, "two-leaders", text, Severity.TWO_LEADERS)
         self.leader = self._leader_of_term = node
         self._term = term
-        self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, why))
+        self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))
 
     def forget(self, node: NodeId) -> None:
         """End the claim of a node whose process has exited."""
@@ -109,12 +113,12 @@ class LeaderTracker:
     def expire(self) -> None:
         """End the claims of silent nodes. Without terms, a remaining claimant becomes the leader."""
         for node, claim in list(self._claims.items()):
-            if self._clock.lab_us - claim.last_us > SILENCE_US:
+            if self._clock.lab_us - claim.last_us > CLAIM_TIMEOUT_US:
                 self.forget(node)
                 if claim.is_established:
-                    why = f"sent no leader message for {SILENCE_US // SECOND} s"
+                    reason = f"sent no leader message for {CLAIM_TIMEOUT_US // SECOND} s"
                     self._outbox.emit(
-                        RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, why)
+                        RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, claim.term, None, reason)
                     )
         if self.leader is None and not self._term and (remaining := self.stale_leaders):
             self._establish(next(iter(remaining)), 0, "still sends leader messages")

@@ -12,8 +12,8 @@ from cluster.maelstrom.outbox import Clock
 from cluster.telemetry.traffic import BODY_CHARS_MAX, HELD, IN_FLIGHT, MessageRecord, MessagesLogged
 
 RECORDS_PER_S_MAX: Final = 2_000
-# A message that follows its sender's last input by more than this is attributed to a timer.
-INPUT_GAP_US: Final[Micros] = 50 * MS
+# A message is attributed to its sender's last input if it follows within this time, and otherwise to a timer.
+CAUSE_WINDOW_US: Final[Micros] = 50 * MS
 
 _RECENT_MAX = 2_000
 _RECENT_LINE_BYTES_MAX = 4_096
@@ -26,7 +26,7 @@ class MessageLog:
 
     Attributes:
         budget: How many more messages may be recorded before the next `take`.
-        skipped: The messages that were not recorded since the last `take`. The caller counts them.
+        skipped: The number of messages that were not recorded since the last `take`. The caller increments it.
         recent: The last recorded messages of ordinary size, by ID, so that `dup` can repeat one.
         round_trip_us: The smoothed response time of each process.
     """

@@ -9,15 +9,15 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId, Rng
 
 NEMESES = ("partition", "pause", "kill")
-_ENUMERATED_MAX = 1_000
+_ENUMERATED_PEER_SETS_MAX = 1_000
 
 
 class Nemesis:
-    """Alternates between the given kinds of faults.
+    """Cycles through the given kinds of faults.
 
-    A partition puts the leader in a minority. One partition proves little, because a bug may depend on which peers are
-    with the leader, so successive partitions use every possible set of peers. Pauses and kills rotate through all
-    nodes. Without a leader, the partitions do too.
+    A partition puts the leader in a minority. A bug may depend on which peers are on the leader's side, so successive
+    partitions use every possible set of peers. If there is no leader, partitions target each node in turn. Pauses and
+    kills always target each node in turn.
     """
 
     def __init__(self, kinds: Sequence[str], nodes: Sequence[NodeId], rng: Rng) -> None:
@@ -38,7 +38,7 @@ class Nemesis:
 
     def _choose_peers(self, node: NodeId) -> Sequence[NodeId]:
         others = [other for other in self._nodes if other != node]
-        if math.comb(len(others), self._peer_count) > _ENUMERATED_MAX:
+        if math.comb(len(others), self._peer_count) > _ENUMERATED_PEER_SETS_MAX:
             return self._rng.sample(others, self._peer_count)
         unused = self._unused_peers.get(node) or list(itertools.combinations(others, self._peer_count))
         self._unused_peers[node] = unused

@@ -18,7 +18,7 @@ from typing import Final
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan, LinkFault, decide
 from cluster.maelstrom.message import Message
-from cluster.maelstrom.message_log import INPUT_GAP_US, MessageLog
+from cluster.maelstrom.message_log import CAUSE_WINDOW_US, MessageLog
 from cluster.maelstrom.outbox import Clock
 from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MAX, IN_FLIGHT, TYPES_MAX
 
@@ -28,7 +28,7 @@ QUEUE_BYTES_MAX: Final = 8 * 1024 * 1024
 _OVERFLOW_FACTOR = 3
 # After this long, a full queue drops messages instead of throttling senders. Otherwise a paused node would stop all
 # the others, and two nodes that flood each other would deadlock.
-STALL_US: Final[Micros] = SECOND
+STALL_TIMEOUT_US: Final[Micros] = SECOND
 OTHER_TYPES: Final = "(other)"
 
 
@@ -36,7 +36,7 @@ class Inbox:
     """The messages on their way to one node or service, or to the clients.
 
     Attributes:
-        queued: The messages that are in flight, held or in `buffer`.
+        queued: The number of messages that are in flight, held or in `buffer`.
         buffer: A node's delivered lines, until the router writes them to its stdin.
         progress_us: The last lab time at which the queue had room or the receiver consumed a message.
     """
@@ -149,7 +149,7 @@ class Network:
             if link.fault is None or not link.fault.bytes_per_s:
                 link.busy_until_us = 0
 
-    def set_up(self, node: NodeId, is_up: bool) -> None:
+    def set_connected(self, node: NodeId, is_up: bool) -> None:
         """Connect or disconnect a node's process. Its unwritten input is discarded either way."""
         inbox = self.inboxes[node]
         inbox.consume(len(inbox.buffer), self._clock.lab_us)
@@ -207,7 +207,7 @@ class Network:
             self._arrive(message, link)
 
     def send_immediately(self, message: Message) -> None:
-        """Deliver a message to or from a client at once, whatever holds, freezes and full queues there are."""
+        """Deliver a message to or from a client at once, bypassing holds, freezes and queue limits."""
         link = self._link_of(message)
         for counters in (link, self._counters_of(message.type)):
             counters.sent += 1
@@ -222,7 +222,7 @@ class Network:
             return 0, "manual"
         if source.name == CLIENTS:
             return 0, "client"
-        if source.last_input and self._clock.lab_us - source.last_input_us <= INPUT_GAP_US:
+        if source.last_input and self._clock.lab_us - source.last_input_us <= CAUSE_WINDOW_US:
             return source.last_input, "input"
         return 0, "timer"
 
@@ -278,7 +278,7 @@ class Network:
         return True
 
     def _is_stalled(self, inbox: Inbox) -> bool:
-        return self._clock.lab_us - inbox.progress_us > STALL_US
+        return self._clock.lab_us - inbox.progress_us > STALL_TIMEOUT_US
 
     def release_throttled(self) -> None:
         """Stop throttling the nodes whose receiver has room again or has stalled."""

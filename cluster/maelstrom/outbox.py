@@ -52,6 +52,7 @@ class Outbox:
         self._reports.append(Telemetry(event))
 
     def record(self, line: HistoryLine, latency_us: Micros | None = None) -> None:
+        """Queue a line of the client history, and the operation's latency if given."""
         size_bytes = _LINE_OVERHEAD_BYTES + sum(len(part or "") for part in line.value)
         if self._history_bytes + size_bytes > _HISTORY_BATCH_BYTES_MAX:
             self._end_history_batch()
@@ -65,16 +66,16 @@ class Outbox:
         key = (node, code)
         waiting = self._suppressed.get(key)
         self._suppressed[key] = Problem(node, severity, text, 0 if waiting is None else waiting.suppressed + 1)
-        self._release_problem(key)
+        self._flush_problem(key)
 
-    def release_problems(self, *, everything: bool = False) -> None:
-        """Report the suppressed problems whose interval has passed, or all of them."""
-        if everything:
+    def flush_problems(self, *, force: bool = False) -> None:
+        """Report the suppressed problems whose rate-limit interval has passed. With `force`, report all of them."""
+        if force:
             self._reported_us.clear()
         for key in list(self._suppressed):
-            self._release_problem(key)
+            self._flush_problem(key)
 
-    def _release_problem(self, key: tuple[str, str]) -> None:
+    def _flush_problem(self, key: tuple[str, str]) -> None:
         reported_us = self._reported_us.get(key)
         if reported_us is None or self._clock.machine_us - reported_us >= _PROBLEM_INTERVAL_US:
             self._reported_us[key] = self._clock.machine_us
@@ -82,6 +83,7 @@ class Outbox:
             self.send(replace(problem, text=problem.text[:1_000]))
 
     def take(self) -> list[FromRouter]:
+        """Return and clear the queued reports."""
         self._end_history_batch()
         reports = self._reports
         self._reports = []

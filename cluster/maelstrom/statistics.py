@@ -13,10 +13,13 @@ class TrafficSampler:
     def __init__(self, network: Network) -> None:
         self._network = network
         self._sampled_us: Micros = 0
-        self._before: dict[Counters, tuple[int, int]] = {}
+        self._previous_totals: dict[Counters, tuple[int, int]] = {}
 
     def sample(self, now_us: Micros) -> TrafficCounted:
-        """Return the totals, and the rates since the previous call. The nodes have only their message counts."""
+        """Return the totals, and the rates since the previous call.
+
+        The per-node entries have only message counts and the throttling state, not process measurements.
+        """
         network = self._network
         elapsed_s = max(1, now_us - self._sampled_us) / SECOND
         self._sampled_us = now_us
@@ -36,7 +39,7 @@ class TrafficSampler:
             ),
             links=tuple(self._sample_link(link, elapsed_s) for link in shown),
             types=tuple(
-                TypeTraffic(name, each.sent, each.sent_bytes, each.dropped, self._rates(each, elapsed_s)[0])
+                TypeTraffic(name, each.sent, each.sent_bytes, each.dropped, self._sample_rates(each, elapsed_s)[0])
                 for name, each in network.types.items()
             ),
             messages=sum(link.sent for link in links),
@@ -47,7 +50,7 @@ class TrafficSampler:
         )
 
     def _sample_link(self, link: Link, elapsed_s: float) -> LinkTraffic:
-        sent_per_s, dropped_per_s = self._rates(link, elapsed_s)
+        sent_per_s, dropped_per_s = self._sample_rates(link, elapsed_s)
         return LinkTraffic(
             source=link.source.name,
             target=link.target.name,
@@ -61,9 +64,9 @@ class TrafficSampler:
             fault=link.last_drop_fault,
         )
 
-    def _rates(self, counters: Counters, elapsed_s: float) -> tuple[float, float]:
-        sent, dropped = self._before.get(counters, (0, 0))
-        self._before[counters] = (counters.sent, counters.dropped)
+    def _sample_rates(self, counters: Counters, elapsed_s: float) -> tuple[float, float]:
+        sent, dropped = self._previous_totals.get(counters, (0, 0))
+        self._previous_totals[counters] = (counters.sent, counters.dropped)
         return (counters.sent - sent) / elapsed_s, (counters.dropped - dropped) / elapsed_s
 
 

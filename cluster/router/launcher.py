@@ -19,7 +19,10 @@ HANDOVER_BYTES_MAX: Final = 256
 
 
 class Handover(msgspec.Struct, frozen=True, array_like=True):
-    """Accompanies the descriptors: both ends of stdin (read, write), and the read ends of stdout and stderr."""
+    """Identifies the node process that sends its pipes to the router.
+
+    The message carries four file descriptors: the read and write ends of stdin, and the read ends of stdout and stderr.
+    """
 
     node: str
     epoch: int

@@ -21,9 +21,10 @@ _WRITES_KEPT_MAX = 1_024
 
 
 class NodePipes:
-    """The pipes of one process.
+    """The pipes of one node process.
 
-    The router keeps the read end of stdin too, because only there can every system report the unread bytes.
+    The router also keeps the read end of stdin, because some operating systems report a pipe's unread bytes only on the
+    read end.
     """
 
     def __init__(self, handover: Handover, descriptors: list[int]) -> None:

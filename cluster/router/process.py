@@ -65,6 +65,8 @@ def run(payload: bytes) -> None:
 
 
 class Router:
+    """Polls the nodes' pipes and the supervisor's socket, and drives the `Engine`."""
+
     def __init__(self, spec: control.RouterSpec, listener: socket.socket, supervisor: socket.socket) -> None:
         self._spec = spec
         self._listener = listener
@@ -279,11 +281,11 @@ class Router:
     def _tick(self) -> None:
         now = self._clock.machine_us
         self._tick_due_us = now + _TICK_US
-        self._engine.tick(self._inspect)
+        self._engine.tick(self._inspect_pipes)
         self._report_stderr()
         if now - self._measured_us >= _USAGE_INTERVAL_US and self._pipes:
             self._measure_usage()
-        if now - self._counted_us >= _COUNT_INTERVAL_US or self._engine.finished_request is not None:
+        if now - self._counted_us >= _COUNT_INTERVAL_US or self._engine.unconfirmed_finish_request is not None:
             self._counted_us = now
             self._report_traffic()
         self._engine.confirm_finish()
@@ -292,7 +294,7 @@ class Router:
         for event in self._stderr_log.take(self._clock.machine_us):
             self._outbox.emit(event)
 
-    def _inspect(self, node: NodeId) -> PipeState:
+    def _inspect_pipes(self, node: NodeId) -> PipeState:
         pipes = self._pipes.get(node)
         if pipes is None:
             return PipeState(is_closed=True)

@@ -54,6 +54,7 @@ class StderrLog:
             os.replace(self._directory / f"{node}.log", self._directory / f"{node}.log.1")
 
     def take(self, now_us: Micros) -> list[StderrLogged]:
+        """Return the lines collected since the last call, as events."""
         events = [
             StderrLogged(now_us, tuple(self._lines[start : start + _BATCH_LINES_MAX]), 0 if start else self._skipped)
             for start in range(0, max(len(self._lines), bool(self._skipped)), _BATCH_LINES_MAX)

@@ -41,8 +41,8 @@ class Client:
 class Workload:
     """Generates operations and interprets their responses.
 
-    At the end of a run, every node performs `final_operations`. These rounds repeat until they succeed and
-    `has_converged`, or time out.
+    At the end of a run, a client of each node performs `final_operations`. This round is repeated until the operations
+    succeed and `has_converged` returns True, or until a deadline passes.
     """
 
     reads_every_node: ClassVar[bool] = False  # otherwise a final round succeeds if any node completes it
@@ -68,7 +68,7 @@ class Workload:
         raise NotImplementedError
 
     def handle_failure(self, operation: Operation) -> None:
-        """Take into account that an operation definitely had no effect."""
+        """Update the workload's state after an operation has definitely failed."""
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
         """Yield one round of final reads. The round ends early if one of them fails."""

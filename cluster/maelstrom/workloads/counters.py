@@ -24,7 +24,7 @@ class GrowOnlyCounter(Workload):
 
     def next_operation(self, client: Client) -> Operation:
         if self._rng.random() < 0.5:
-            return _read()
+            return _build_read()
         delta = self.deltas[self._rng.randrange(len(self.deltas))]
         self._indefinite[delta] += 1
         return Operation("add", delta, {"type": "add", "delta": delta})
@@ -42,7 +42,7 @@ class GrowOnlyCounter(Workload):
             self._indefinite[operation.value] -= 1
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
-        yield _read()
+        yield _build_read()
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:
         values = {self._last_reads[node] for node in nodes}
@@ -62,5 +62,5 @@ class PnCounter(GrowOnlyCounter):
     deltas = range(-5, 5)
 
 
-def _read() -> Operation:
+def _build_read() -> Operation:
     return Operation("read", None, {"type": "read"}, is_read=True)

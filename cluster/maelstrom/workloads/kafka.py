@@ -52,12 +52,12 @@ class Kafka(Workload):
         ):
             return self._assign(client, {key: self._committed.get(key, 0) for key in keys})
         if choice < 0.55:
-            return _list_committed(keys)
+            return _build_list_committed(keys)
         if choice < 0.7 and consumer.uncommitted:
             offsets = consumer.uncommitted
             consumer.uncommitted = {}
             return Operation("commit_offsets", offsets, {"type": "commit_offsets", "offsets": offsets})
-        return _poll(consumer.positions)
+        return _build_poll(consumer.positions)
 
     def _assign(self, client: Client, positions: dict[str, int]) -> Operation:
         self._consumers[client] = _Consumer(client.process, positions)
@@ -96,8 +96,8 @@ class Kafka(Workload):
         yield self._assign(client, dict.fromkeys(keys, 0))
         consumer = self._consumers[client]
         while consumer.has_advanced:
-            yield _poll(consumer.positions)
-        yield _list_committed(keys)
+            yield _build_poll(consumer.positions)
+        yield _build_list_committed(keys)
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:
         consumers = list(self._consumers.values())
@@ -107,9 +107,9 @@ class Kafka(Workload):
         )
 
 
-def _poll(positions: dict[str, int]) -> Operation:
+def _build_poll(positions: dict[str, int]) -> Operation:
     return Operation("poll", [["poll"]], {"type": "poll", "offsets": dict(positions)}, is_read=True)
 
 
-def _list_committed(keys: list[str]) -> Operation:
+def _build_list_committed(keys: list[str]) -> Operation:
     return Operation("list_committed_offsets", keys, {"type": "list_committed_offsets", "keys": keys}, is_read=True)

@@ -26,7 +26,7 @@ class GrowOnlySet(Workload):
 
     def next_operation(self, client: Client) -> Operation:
         if self._rng.random() < 0.5:
-            return _read()
+            return _build_read()
         element = self._added
         self._added += 1
         self._unconfirmed.add(element)
@@ -44,7 +44,7 @@ class GrowOnlySet(Workload):
         return elements
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
-        yield _read()
+        yield _build_read()
 
     def has_converged(self, nodes: Sequence[NodeId]) -> bool:
         contents = {frozenset(map(canonical_json, self._last_reads[node])) for node in nodes}
@@ -61,5 +61,5 @@ class Broadcast(GrowOnlySet):
         return {"type": "topology", "topology": build_topology(self._options.topology, self._nodes)}
 
 
-def _read() -> Operation:
+def _build_read() -> Operation:
     return Operation("read", None, {"type": "read"}, is_read=True)

@@ -15,7 +15,7 @@ _WRITES_PER_KEY = 16
 
 
 class RwRegister(Workload):
-    write: ClassVar[str] = "w"
+    write_function: ClassVar[str] = "w"
 
     def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng) -> None:
         super().__init__(options, nodes, rng)
@@ -30,18 +30,18 @@ class RwRegister(Workload):
                 continue
             key, value = self._keys.use()
             # The checker can order a register's versions only if a transaction reads the key before it writes it.
-            if self.write == "w" and len(steps) + 2 <= length:
+            if self.write_function == "w" and len(steps) + 2 <= length:
                 steps.append(["r", key, None])
-            steps.append([self.write, key, value])
-        return _transaction(steps)
+            steps.append([self.write_function, key, value])
+        return _build_transaction(steps)
 
     def complete(self, client: Client, operation: Operation, response: Body) -> Any:
         steps = require_field(response, "txn", list[tuple[str, Any, Any]], "an array of [f, key, value]")
-        if len(steps) != len(operation.value) or not all(map(_repeats, operation.value, steps)):
+        if len(steps) != len(operation.value) or not all(map(_matches_requested_step, operation.value, steps)):
             expected = quote_value(operation.value)
             raise InvalidMessage(f"txn_ok must repeat {expected} with the reads filled in, got {quote_value(steps)}")
         for f, key, value in steps:
-            if f == "r" and self.write == "append" and not isinstance(value, list | None):
+            if f == "r" and self.write_function == "append" and not isinstance(value, list | None):
                 raise InvalidMessage(f"the read of key {key} must return an array or null, got {quote_value(value)}")
         return steps
 
@@ -49,17 +49,17 @@ class RwRegister(Workload):
         keys = self._keys.active
         length = self._options.max_txn_length
         for start in range(0, len(keys), length):
-            yield _transaction([["r", key, None] for key in keys[start : start + length]])
+            yield _build_transaction([["r", key, None] for key in keys[start : start + length]])
 
 
 class ListAppend(RwRegister):
-    write = "append"
+    write_function = "append"
 
 
-def _transaction(steps: list[list[Any]]) -> Operation:
+def _build_transaction(steps: list[list[Any]]) -> Operation:
     return Operation("txn", steps, {"type": "txn", "txn": steps}, is_read=all(f == "r" for f, _, _ in steps))
 
 
-def _repeats(requested: list[Any], returned: list[Any]) -> bool:
+def _matches_requested_step(requested: list[Any], returned: list[Any]) -> bool:
     compared = 2 if requested[0] == "r" else 3
     return requested[:compared] == returned[:compared] and bool not in map(type, returned[:compared])

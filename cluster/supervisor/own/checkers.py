@@ -120,10 +120,10 @@ class OwnCheckers(LiveCheckers):
 
     def tick(self, now: Micros, read_us: Micros | None = None) -> None:
         if not self._is_finishing:
-            self._emit(self._check.name, self._check.status(), now)
+            self._emit_status(self._check.name, self._check.status(), now)
         self._emit_problem_statuses(now)
 
-    def _emit(self, check: str, status: CheckStatus, now: Micros) -> None:
+    def _emit_status(self, check: str, status: CheckStatus, now: Micros) -> None:
         self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
 
     def _emit_problem_statuses(self, now: Micros) -> None:
@@ -131,11 +131,11 @@ class OwnCheckers(LiveCheckers):
             if check in self._violations:
                 first, count = self._violations[check]
                 more = f" (and {count - 1} more)" if count > 1 else ""
-                self._emit(
+                self._emit_status(
                     check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail((first.node,))), now
                 )
             elif check == PROTOCOL or checked:
-                self._emit(check, CheckStatus(OK, checked, ""), now)
+                self._emit_status(check, CheckStatus(OK, checked, ""), now)
 
     # ---- the end of the run -----------------------------------------------------------------------------------------
 
@@ -145,17 +145,17 @@ class OwnCheckers(LiveCheckers):
         result = await asyncio.to_thread(self._check.finish)
         now = now_us()
         self._publish(self.take_op_counts(now))
-        self._emit(self._check.name, result.status, now)
+        self._emit_status(self._check.name, result.status, now)
         self._emit_problem_statuses(now)
         if self._options.availability:
-            self._emit(AVAILABILITY, self._check_availability(), now)
+            self._emit_status(AVAILABILITY, self._check_availability(), now)
         self._publish(
             RunChecked(
                 now,
                 vacuous=self._explain_vacuity(result.vacuous),
                 witness=tuple(line[:LINE_CHARS_MAX] for line in result.witness[:_WITNESS_LINES_MAX]),
                 notes=self._build_notes(result),
-                metrics={**self._measure(), **(result.metrics or {})},
+                metrics={**self._compute_metrics(), **(result.metrics or {})},
             )
         )
 
@@ -208,7 +208,7 @@ class OwnCheckers(LiveCheckers):
             )
         return tuple(notes)
 
-    def _measure(self) -> dict[str, float]:
+    def _compute_metrics(self) -> dict[str, float]:
         metrics = {}
         if invoked := self._counts["invoke"]:
             metrics["server_messages_per_op"] = round(self._traffic.server_messages / invoked, 2)

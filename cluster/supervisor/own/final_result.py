@@ -8,7 +8,11 @@ from cluster.check.violation import CheckStatus
 
 
 class FinalResult(NamedTuple):
-    """`vacuous` is the reason why the history does not exercise the checker, or ""."""
+    """The outcome of a workload's final check.
+
+    `witness` describes the operations that prove a violation. `vacuous` is the reason why the history does not exercise
+    the checker, and is empty otherwise.
+    """
 
     status: CheckStatus
     witness: tuple[str, ...] = ()

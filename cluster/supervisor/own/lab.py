@@ -106,13 +106,13 @@ class OwnLab(Lab):
     def phase(self) -> str:
         return self.event_hub.view.traffic.phase
 
-    def _enter(self, phase: str, detail: str = "") -> None:
+    def _enter_phase(self, phase: str, detail: str = "") -> None:
         self.event_hub.emit(traffic.PhaseChanged(now_us(), phase, detail))
 
-    def _fail(self, why: str) -> None:
-        """Abort the run. Nothing can be learned from the lab any more, so it ends even if it is kept."""
+    def _fail(self, reason: str) -> None:
+        """Abort the run and shut down the lab, even if `--keep` was given."""
         if self.phase != traffic.FAILED and not self.ending:
-            self._enter(traffic.FAILED, why)
+            self._enter_phase(traffic.FAILED, reason)
             self._cancel_schedules()
             self.tasks.create_task(self._end_after_failure())
 
@@ -139,7 +139,7 @@ class OwnLab(Lab):
         )
         if self.phase != traffic.STARTING:
             return
-        self._enter(traffic.RUNNING)
+        self._enter_phase(traffic.RUNNING)
         self.workload.set_rate(self.workload.rate)
         if self.options.for_us:
             self._schedules.append(self.tasks.create_task(self._finish_after(self.options.for_us)))
@@ -166,7 +166,7 @@ class OwnLab(Lab):
         """Heal all faults, stop the workload, and start the final reads and checks. Do nothing unless running."""
         if self.phase != traffic.RUNNING or self.ending:
             return
-        self._enter(traffic.FINISHING)
+        self._enter_phase(traffic.FINISHING)
         self._cancel_schedules()
         self.workload.set_rate(0)
         if self.leases.frozen or self.time.freeze_at:
@@ -180,7 +180,7 @@ class OwnLab(Lab):
         if response.is_ok:
             await self.checkers.finish()
             if self.phase == traffic.FINISHING:
-                self._enter(traffic.FINISHED)
+                self._enter_phase(traffic.FINISHED)
 
     def _have_nodes_recovered(self, view: ClusterView) -> bool:
         return all(
@@ -208,7 +208,7 @@ class OwnLab(Lab):
                 self.finish()
 
     def handle_process_report(self, report: Report) -> None:
-        """Delay a node's exit until the router has saved its last output, from which the exit is explained."""
+        """Handle a process report. Defer a node's exit until the router has saved the stderr that explains it."""
         node = report.name.partition(".")[0]
         if isinstance(report, Started):
             self._started_us[node] = report.at_us
@@ -235,7 +235,7 @@ class OwnLab(Lab):
             self.checkers.report_problem(control.Problem(name, control.Severity.VIOLATION, text))
 
     def _read_last_stderr(self, exit: e.UnexpectedExit) -> list[str]:
-        """Return the last lines of an exited process. The event has too few for a long stack trace."""
+        """Return an exited process's last stderr lines. `exit.log_tail` is too short for a long stack trace."""
         started_us = self._started_us.get(exit.process, 0)
         reported = self.event_hub.view.traffic.stderr.get(exit.process, ())
         lines = [line.text for line in reported if line.at_us >= started_us]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.maelstrom.clients import LATE_US
+from cluster.maelstrom.clients import LATE_RESPONSE_WINDOW_US
 from cluster.maelstrom.control import Severity
 from cluster.maelstrom.workloads import WORKLOADS
 from cluster.supervisor.own.history_checks import create_history_check
@@ -72,7 +72,7 @@ def test_duplicate_response_is_a_violation():
     assert outcomes(lab) == ["ok"]
 
 
-@pytest.mark.parametrize(("delay_us", "outcome"), [(SECOND, "ok"), (LATE_US + SECOND, "info")])
+@pytest.mark.parametrize(("delay_us", "outcome"), [(SECOND, "ok"), (LATE_RESPONSE_WINDOW_US + SECOND, "info")])
 def test_timed_out_write_stays_open_for_a_late_response(delay_us, outcome):
     lab = Harness(nodes=1)
     assert not lab.command("put a 1").is_ok

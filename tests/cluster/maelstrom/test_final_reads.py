@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.types import MS, SECOND
-from cluster.maelstrom.generator import CONVERGENCE_US
+from cluster.maelstrom.generator import CONVERGENCE_TIMEOUT_US
 from cluster.supervisor.own.history_checks import create_history_check
 from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
 
@@ -51,7 +51,9 @@ class LaggingStore:
 
 
 @pytest.mark.parametrize("workload", ["g-set", "pn-counter"])
-@pytest.mark.parametrize(("lag_us", "state"), [(CONVERGENCE_US - SECOND, "ok"), (2 * CONVERGENCE_US, "violated")])
+@pytest.mark.parametrize(
+    ("lag_us", "state"), [(CONVERGENCE_TIMEOUT_US - SECOND, "ok"), (2 * CONVERGENCE_TIMEOUT_US, "violated")]
+)
 def test_agreement_on_a_stale_value_is_read_again(workload, lag_us, state):
     store = LaggingStore(workload, adds="fail")
     run_workload(store.lab)
@@ -69,7 +71,7 @@ def test_element_that_was_read_but_not_acknowledged_is_awaited():
 def test_latency_extends_the_time_to_converge():
     store = LaggingStore("g-set", latency_us=2 * SECOND)
     run_workload(store.lab)
-    store.hide_updates(CONVERGENCE_US + 4 * SECOND)
+    store.hide_updates(CONVERGENCE_TIMEOUT_US + 4 * SECOND)
     assert finish(store.lab) == "ok"
 
 
@@ -80,7 +82,7 @@ def test_unreadable_node_makes_the_result_unknown(is_down):
     store.silent.add("n1")
     if is_down:
         store.lab.engine.disconnect("n1")
-    store.hide_updates(CONVERGENCE_US - SECOND)
+    store.hide_updates(CONVERGENCE_TIMEOUT_US - SECOND)
     assert finish(store.lab) == "unknown"
 
 

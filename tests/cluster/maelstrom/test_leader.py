@@ -8,7 +8,7 @@ import pytest
 
 from cluster.core.types import MS
 from cluster.maelstrom.control import Severity
-from cluster.maelstrom.leader import SILENCE_US
+from cluster.maelstrom.leader import CLAIM_TIMEOUT_US
 from cluster.maelstrom.nemesis import Nemesis
 from cluster.maelstrom.topology import TOPOLOGIES, build_topology
 from cluster.telemetry.events import RoleReported
@@ -56,7 +56,7 @@ def test_without_terms_the_latest_claimant_leads_until_it_is_silent():
     for node in ("n0", "n1", "n0"):
         broadcast(lab, node, {"type": "beat"})
     assert roles(lab) == [("n0", "leader", 0), ("n1", "leader", 0)]
-    lab.run(SILENCE_US + 100 * MS, 100 * MS)
+    lab.run(CLAIM_TIMEOUT_US + 100 * MS, 100 * MS)
     assert roles(lab)[-1] == ("n1", "follower", 0)
     assert not lab.problems
 

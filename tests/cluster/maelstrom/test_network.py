@@ -9,7 +9,7 @@ import pytest
 from cluster.core.types import MS, SECOND
 from cluster.maelstrom.control import Severity
 from cluster.maelstrom.message import LineSplitter
-from cluster.maelstrom.network import QUEUE_MESSAGES_MAX, STALL_US
+from cluster.maelstrom.network import QUEUE_MESSAGES_MAX, STALL_TIMEOUT_US
 from cluster.telemetry.traffic import DELIVERED, DROPPED
 from tests.cluster.maelstrom.harness import Harness
 
@@ -92,7 +92,7 @@ def test_stalled_receiver_loses_messages_instead_of_blocking_the_sender():
     lab = Harness()
     lab.not_reading.add("n1")
     lab.write_lines("n0", *[PING] * (QUEUE_MESSAGES_MAX + 1))
-    lab.run(STALL_US + 20 * MS)
+    lab.run(STALL_TIMEOUT_US + 20 * MS)
     lab.write_lines("n0", PING)
     assert not lab.engine.network.throttled
     assert lab.engine.count_traffic().dropped == 1

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.core.types import MS, SECOND
 from cluster.maelstrom.control import Severity
-from cluster.maelstrom.hangs import HANG_US
+from cluster.maelstrom.hangs import HANG_THRESHOLD_US
 from cluster.maelstrom.initialization import PipeState
 from cluster.telemetry.events import NodeReady
 from tests.cluster.maelstrom.harness import Harness, acknowledge_setup, reply
@@ -16,13 +16,13 @@ INIT_OK = '{"src": "n0", "dest": "c0", "body": {"type": "init_ok", "in_reply_to"
 
 def run_clients(lab):
     lab.engine.set_rate(10)
-    lab.run(3 * HANG_US, 100 * MS)
+    lab.run(3 * HANG_THRESHOLD_US, 100 * MS)
 
 
 @pytest.mark.parametrize(
     ("pipes", "cause"),
     [
-        (PipeState(3, HANG_US), "unread"),
+        (PipeState(3, HANG_THRESHOLD_US), "unread"),
         (PipeState(), "sent nothing"),
         (PipeState(partial_output=b"{"), "no newline"),
     ],
@@ -57,7 +57,7 @@ def test_closed_stdout_is_reported_unless_the_process_exits(has_exited):
     lab.engine.disconnect("n1")
     if has_exited:
         lab.engine.forget_process("n1")
-    lab.run(2 * HANG_US, 100 * MS)
+    lab.run(2 * HANG_THRESHOLD_US, 100 * MS)
     assert [problem.node for problem in lab.problems] == ([] if has_exited else ["n1"])
 
 
