@@ -180,7 +180,7 @@ class CommandExecutor:
         fleet = self._lab.fleet
         down = preconditions.select_restart_targets(unresolved, restart, self._down_nodes())
         self._lab.faults.release(model.Crash, down, "undone")
-        self._lab.faults.reconcile(because="restarted by the operator")
+        self._lab.faults.reconcile(because="requested by the operator")
         for node in down:
             if not fleet.should_run(node):  # it exited by itself, so no crash lease restarts it
                 self._lab.members.start_node(node, "restarted by the operator")

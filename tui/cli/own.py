@@ -137,7 +137,7 @@ class _OwnCommand(click.Command):
     type=Duration(),
     help="Time until the final reads and checks.  [default: 20s if headless, or until 3s after the script ends]",
 )
-@click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for all random choices.  [default: random]")
+@click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for the workload, latencies and nemesis.  [default: random]")
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")

@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from tests.cluster.examples.challenges import Bug, install_node
+from tests.cluster.example_nodes.challenges import Bug, install_node
 from tests.e2e import cli_process
 
 pytestmark = pytest.mark.processes

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.cluster.examples.challenges import CHALLENGES, install_node
+from tests.cluster.example_nodes.challenges import CHALLENGES, install_node
 
 pytestmark = pytest.mark.processes
 
