@@ -135,7 +135,7 @@ def test_violations_beyond_the_stored_sample_count(tmp_path):
         ({"source": "trace:lock.lost", "field": "order", "first": 1}, {"b"}),
         ({"source": "trace:lock.acquired", "field": "peers"}, {"w1", "kv2", "n2"}),
     ],
-    ids=str,
+    ids=lambda value: str(sorted(value) if isinstance(value, set) else value),
 )
 def test_detail_answers(outcome, keys, expected):
     assert set(resolve(outcome, detail=DetailQuestion(question="?", **keys)).details) == expected
