@@ -350,7 +350,7 @@ def _layout_errors(view: View, known: tuple[str, ...]) -> Iterator[str]:
     if placed and len(view.column) < (2 if view.ring else 1):
         yield (
             "view: too few columns; `racks` requires a column for the server state, "
-            "and `ring` also requires a second column for the rows received"
+            "and `ring` also requires a second column for the number of data rows that the server received"
         )
 
 

@@ -63,14 +63,14 @@ def _arrival_statistics(claim: claims.ArrivalStatistics) -> str:
 @render.register
 def _stale_heartbeat_counted(claim: claims.StaleHeartbeatCounted) -> str:
     source = source_text(claim.sender, claim.message)
-    return f"{claim.node} treats {claim.subject}'s heartbeat {source} as new, although the counter did not increase"
+    return f"{claim.node} treats {claim.subject}'s heartbeat ({source}) as new, although its counter did not increase"
 
 
 @render.register
 def _suspected_by(claim: claims.SuspectedBy) -> str:
     parts = [f"{claim.subject} is suspected by {nodes_text(claim.observers) or 'no node'}"]
     if claim.unknown and not claim.observers:
-        parts[0] += " whose state is traced"
+        parts[0] = f"none of the traced nodes suspects {claim.subject}"
     if claim.earlier:
         parts.append(f"previously suspected by {nodes_text(claim.earlier)}")
     if claim.unknown:

@@ -55,7 +55,7 @@ ACTIONS: tuple[Action, ...] = (
         key_label=", .",
         group="debugger",
         label="Message",
-        description="Select the previous (, or ←) or next (. or →) message. "
+        description="Select the previous (← or comma) or next (→ or period) message. "
         "If a row has several messages, each is selected in turn.",
     ),
     Action(
