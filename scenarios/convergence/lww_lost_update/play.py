@@ -61,7 +61,7 @@ METAMORPHIC = (
         name="per-field columns with conditional email updates",
         overrides={"granularity": "column", "cas": "email"},
         expect="PASS",
-        why="a conditional update uses a higher timestamp than the value that it replaces",
+        why="a conditional update always gets a higher timestamp than the value it replaces",
     ),
     MetamorphicCase(
         name="America's clock behind",

@@ -87,10 +87,7 @@ METAMORPHIC = (
         overrides={"reclaim": "when_silent"},
         expect="FAIL",
         min_violations=15,
-        why=(
-            "each shop reclaims the 10-unit quota of the unreachable shop, which "
-            "is still selling, so units are sold twice"
-        ),
+        why="each shop reclaims the other's 10-unit quota while the other is still selling, so units are sold twice",
     ),
     MetamorphicCase(
         name="no local stock check",

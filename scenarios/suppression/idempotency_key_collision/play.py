@@ -71,7 +71,7 @@ METAMORPHIC = (
         name="per-payment key only",
         overrides={"key": "user+op+entity"},
         expect="PASS",
-        why="a unique key per payment is enough; comparing request fingerprints only detects key reuse sooner",
+        why="a unique key per payment is enough; request fingerprints merely detect key reuse sooner",
     ),
     MetamorphicCase(
         name="no server-side deduplication",
