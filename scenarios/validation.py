@@ -41,7 +41,10 @@ def validate_incidents(directories: Iterable[Path]) -> list[Validation]:
 
 
 def validate_incident(directory: Path, paths_by_slug: Mapping[str, str]) -> Validation:
-    """Validate the incident in `directory`. `paths_by_slug` holds the other incidents, whose slugs are taken."""
+    """Validate the incident in `directory`.
+
+    `paths_by_slug` maps the slug (name) of each other incident to its directory. Reusing one of them is an error.
+    """
     file = display_path(directory / SPEC_FILE)
     try:
         text = read_spec_text(directory / SPEC_FILE)
@@ -69,7 +72,7 @@ def _problem_in(file: str, error: str) -> Problem:
 
 
 def _pack_spec_problems(directory: Path, checked: SpecCheck) -> Iterator[Problem]:
-    """Yield the errors of a spec that only apply to a pack: a slug that is taken, and missing process modules."""
+    """Yield the spec errors that apply only to a pack: a reserved slug, and missing process modules."""
     if checked.spec is None:
         return
     if error := reserved_slug_error(checked.spec.slug):

@@ -315,7 +315,10 @@ class FaultlineApp(App[None]):
             self.store.track_command(request, text)
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        """Open the confirmation dialog of a destructive command."""
+        """Show the warning `sentence` about the destructive command `text`, and call `on_confirm` if the user agrees.
+
+        If `typed` is not empty, the user confirms by typing that word.
+        """
 
         def answered(yes: bool | None) -> None:
             if yes:
@@ -332,7 +335,10 @@ class FaultlineApp(App[None]):
         self.notify(legible(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
     def open(self, what: str, *arguments: object) -> None:
-        """Open the palette, the help, the theme picker or a mode's overlay, or suspend to the shell."""
+        """Open `what`: "palette", "help", "themes", or the name of a mode's overlay, which receives `arguments`.
+
+        "shell" suspends the dashboard instead.
+        """
         match what:
             case "palette":
                 self.action_command_palette()
@@ -368,6 +374,7 @@ class FaultlineApp(App[None]):
         return panes[(self.store.ui.pane - 1) % len(panes)].name if panes else ""
 
     def copy(self, what: str) -> None:
+        """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""
         self._copying.copy(what)
 
     def row_panes(self, name: str = "") -> list[RowPane]:

@@ -1,6 +1,9 @@
 """Finds mistakes in a pack's `[drill]` table that only the records of real runs reveal.
 
 Validation cannot know which kinds of record the processes write, or how much work the fixed variant completes.
+
+A *pack* is an incident outside the installation. A *source* selects records by folder, kind and optionally process,
+as in `ledger/payd:charged`. Alerts, metrics and evidence rules name the sources that they read.
 """
 
 from __future__ import annotations
@@ -42,7 +45,7 @@ def served_warning(drill: DrillSpec, fixed: Outcome, share_min: float) -> str:
 
 
 def _recorded_sources(records: Records) -> Iterator[str]:
-    """Yield both sources that select each record: with and without the name of its process."""
+    """Yield the sources that match a record of the run, in both forms: `ledger/payd:charged` and `ledger:charged`."""
     for folder in KIND_FIELD_BY_FOLDER:
         for process in records.processes_with_records(folder):
             for kind in {kind_of(folder, line.data) for line in records.process_records(folder, process)}:
@@ -51,7 +54,7 @@ def _recorded_sources(records: Records) -> Iterator[str]:
 
 
 def _sources_by_key(drill: DrillSpec) -> Iterator[tuple[str, Source]]:
-    """Yield each record source of the drill, after the spec key that has it."""
+    """Yield (spec key, source) for each source that the drill names. A spec key is, for example, `drill.alert[0]`."""
     expressions = {f"drill.alert[{i}]": alert.expression for i, alert in enumerate(drill.alert_rules)}
     if drill.served is not None:
         expressions["drill.served"] = drill.served.expression

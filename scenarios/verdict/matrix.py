@@ -27,7 +27,7 @@ Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
 
 
 class Row(msgspec.Struct, frozen=True):
-    """The result of one run. Its name, `changed`, lists the settings that differ from the broken variant."""
+    """The result of one run. `changed` is the run's name: the settings in which it differs from the broken variant."""
 
     changed: str
     rules: dict[str, int]  # violations per rule, the most frequent first
@@ -35,7 +35,14 @@ class Row(msgspec.Struct, frozen=True):
 
 
 class Cell(msgspec.Struct, frozen=True):
-    """One combination of values. `changed` names its run; `verdict` is empty if the values conflict."""
+    """One cell of the cross table.
+
+    Attributes:
+        row, column: The values of the two settings.
+        changed: The name of the run with these values, as in `Row.changed`.
+        starred: Whether the spec marks the cell with a star, which refers to the table's footnote.
+        verdict: The run's verdict, or "" if the values conflict.
+    """
 
     row: str
     column: str

@@ -48,7 +48,10 @@ class VerdictFile(msgspec.Struct, frozen=True):
 def compute_verdict(
     incident: Incident, run_dir: Path, duration_s: float, run_error: str = "", exits: tuple[UnexpectedExit, ...] = ()
 ) -> Outcome:
-    """Compute the verdict for `run_dir`. The runner supplies its own error (`run_error`), if any, and the `exits`."""
+    """Compute the verdict for `run_dir`.
+
+    The runner supplies `run_error`, its own failure if any, and `exits`, the processes that exited unexpectedly.
+    """
     records = Records(run_dir)
     params = records.params()
     oracle_result = OracleResult((), {}, {})

@@ -49,7 +49,10 @@ def _column_total(run: RunView, number: HeadlineNumber) -> int | None:
 
 
 def current_caption(run: RunView, demo: DemoSpec, rule: str) -> str:
-    """Return the current caption, or "" before the first. Replace `{bad}` with the violation count of `rule`."""
+    """Return the current caption, or "" before the first.
+
+    In its text, `{number}` becomes the headline number, and `{bad}` the violation count of the oracle rule `rule`.
+    """
     caption = _select_caption(run, demo)
     if caption is None:
         return ""
@@ -94,7 +97,10 @@ def _number_with_spaces(number: int) -> str:
 
 
 def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
-    """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not."""
+    """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not.
+
+    `number` is the current headline number, which some triggers compare with a threshold.
+    """
     if test := counter_comparison(trigger):
         return 0 if run.workload_start_ns and evaluate_test(test, number) else None
     kind, _, argument = trigger.partition(":")

@@ -20,7 +20,10 @@ class RunOptions(msgspec.Struct, frozen=True):
     """The user's options for a run.
 
     Attributes:
+        settings: Overrides of the variant's settings, as `SETTING=VALUE`.
         seed: None to choose a random seed.
+        scale: The time scale, which multiplies all of the incident's durations.
+        backends: The URLs of external servers, by backend name.
         without: Omits "faults" or "workload", to verify that a run that exercises nothing does not pass.
         waits_for_go: Whether to delay the workload and the faults until an attached client sends `GO`.
         is_manual: Whether to freeze at each planned fault and ask the operator what to inject.

@@ -22,13 +22,13 @@ from scenarios.watch.messages import RunDescription
 
 ROWS_MAX = 2_000
 TRACE_EVENTS_MAX = 400
-WINDOW_OPEN_MIN_NS = 200_000_000
-SPANS_MAX = 200
+WINDOW_OPEN_MIN_NS = 200_000_000  # `is_window_open` ignores a window that opened more recently than this
+SPANS_MAX = 200  # state changes kept per process
 TIMELINE_SLOTS_MAX = 2_000
 FAULTS_MAX = 200
 EACH_MAX = 100  # characters kept in a cell with `show = "each FIELD"`
-WORDS_CHARS_MAX = 200  # longer text keeps its beginning
-CURVE_MAX = 2_000
+WORDS_CHARS_MAX = 200  # characters kept, from the start, in a cell with `show = "words FIELD"`
+CURVE_MAX = 2_000  # points kept per curve
 TIMELINE_SLOT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
 
 
@@ -112,7 +112,10 @@ class TraceEvent(msgspec.Struct, frozen=True):
 
 
 class PendingFault(msgspec.Struct, frozen=True):
-    """A planned fault that a manual run is asking the operator about, decoded from `phases.jsonl`."""
+    """A planned fault that awaits the operator's decision, decoded from `phases.jsonl`.
+
+    Only a *manual run* has these: it freezes before each planned fault and asks the operator what to inject.
+    """
 
     fault_type: str = msgspec.field(name="do")
     target: str

@@ -2,7 +2,7 @@
 
 A *history* is a log of client operations with their invocations and results. It is read from a text file, from standard
 input, or from a lab recording, which is recognized by the magic bytes `MARK`. Its *workload*, such as `lin-kv`
-(registers) or `txn-list-append`, selects the checker.
+(registers) or `txn-list-append`, selects the checker. The counterexample is called a *witness*.
 """
 
 from __future__ import annotations
@@ -388,7 +388,10 @@ def _load_registers(history: _Input, options: CheckOptions, progress: Progress) 
 def _read_entries(
     history: str, format_name: str, skipped: SkipReasons
 ) -> tuple[Iterator[HistoryEntry], _RecordedRun | None]:
-    """Return a history's records and, for a recording, its run. The text is freed after the last record."""
+    """Return a history's records, and its workload and consistency models if it is a recording (else None).
+
+    The input text is freed after the last record has been read.
+    """
     if Path(history).is_dir():
         inside = next(
             (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
@@ -422,7 +425,10 @@ def _decode(data: bytes, format_name: str) -> str:
 
 
 def _read_recording(path: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], _RecordedRun]:
-    """Return the client history and the run of a recording. Record numbers serve as line numbers."""
+    """Return a recording's client history, and its workload and consistency models.
+
+    Record numbers serve as line numbers.
+    """
     from cluster.session.playback import Recording
     from cluster.telemetry.events import LabOpened
 

@@ -1,4 +1,7 @@
-"""`faultline demo`: present a playlist of incidents to an audience."""
+"""`faultline demo`: present a playlist of incidents to an audience.
+
+To *rehearse* an incident is to run and record both of its variants in advance, without the UI (`tui.cli.rehearsal`).
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ if TYPE_CHECKING:
     from scenarios.spec.model import IncidentSpec
     from tui.state import UiState
 
-MINUTES_EACH = 4
+MINUTES_EACH = 4  # default presentation time per incident
 # In presentation order, from the simplest incident to the one with fifty processes.
 # True marks the incidents that are kept when time is short.
 PLAYLIST = {

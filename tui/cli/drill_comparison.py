@@ -1,4 +1,7 @@
-"""Formats the comparison that `faultline drills FILES` prints, as text tables and as CSV."""
+"""Formats the comparison that `faultline drills FILES` prints, as text tables and as CSV.
+
+An *exercise* is a combination of incident, seed, level and version of the scoring rules. Each gets its own table.
+"""
 
 from __future__ import annotations
 

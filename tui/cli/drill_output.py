@@ -1,8 +1,8 @@
-"""Where the result of `faultline drill` goes: the `--out` file, and standard output while a person uses the console.
+"""Writes the result of `faultline drill` to the `--out` file, and keeps the console's output out of `--json` output.
 
 Invariants:
 - A `--out` file that cannot be written is rejected before the drill starts.
-- Writing a result never destroys a file's earlier content: it is kept under a numbered name.
+- Writing a result never destroys data: an existing file is first copied to a numbered name, such as `ann.1.json`.
 """
 
 from __future__ import annotations
@@ -111,7 +111,10 @@ def is_background_job() -> bool:
 
 @contextmanager
 def stdout_on_terminal() -> Iterator[None]:
-    """Send standard output to the terminal on standard input, so that a redirected stream receives none of it."""
+    """Temporarily redirect standard output to the terminal that standard input reads from.
+
+    With `drill --json > FILE`, the trainee then sees the console, and FILE receives only the JSON result.
+    """
     try:
         terminal = os.open(os.ttyname(_STDIN), os.O_RDWR | os.O_NOCTTY)
     except OSError:  # after `su`, the device belongs to another user

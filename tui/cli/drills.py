@@ -84,7 +84,10 @@ def _own_results() -> ResultSet:
 
 
 def _export(results: Sequence[Result]) -> dict[str, object]:
-    """Build the JSON fields that `read_results` reads back. `names` keeps the names that came from file names."""
+    """Build the JSON fields that `read_results` reads back.
+
+    `names` lists the person for each drill, because a name taken from a file name is not stored in the drill.
+    """
     return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
 
 
@@ -124,7 +127,10 @@ def _rescore(found: ResultSet, *, as_json: bool) -> None:
 
 
 def _recompute_score(drill: SavedDrill) -> SavedDrill:
-    """Recompute a drill's score under its own rules. Keep the saved score if the target times are unknown."""
+    """Recompute a drill's score under the version of the scoring rules that it was run with.
+
+    Keep the saved score if the incident is not installed, because its spec has the target times.
+    """
     from msgspec.structs import replace
 
     from scenarios.drill.results import find_spec

@@ -56,7 +56,10 @@ def command(file: str, kind: str, node: str, start: int | None) -> int:
 
 
 def _export_stdin(file: str, node: str, start: int) -> int:
-    """Write the bytes that one process of a node received, so that it can be run alone."""
+    """Write the standard input that a user-supplied node received, so that its program can be rerun alone.
+
+    `start` selects the node's process: 1 for the first, 2 for the one after the first restart, and so on.
+    """
     from cluster.session.playback import Recording
 
     with closing(Recording(file)) as recording:

@@ -33,10 +33,11 @@ from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
 from tui.cli.script_player import Steps, run_script
 from tui.cli.summary import describe_unexpected_exit, format_report, format_spoken_report
 
-READY_DEADLINE_S = 20.0
+READY_DEADLINE_S = 20.0  # for all nodes to start and elect a leader
 COUNT_DEADLINE_S = 15.0  # for the final check of acknowledged writes
-CLOSE_DEADLINE_S = 10.0
-RESUME_DEADLINE_S = 2.0
+CLOSE_DEADLINE_S = 10.0  # for the lab to stop
+RESUME_DEADLINE_S = 2.0  # for a frozen lab to resume
+# The wait for outstanding script results at the end of the run.
 # Commands that need a leader time out after 4 s, and a script's last line may run at the very end.
 ANSWERED_DEADLINE_S = 5.0
 EXITS_SHOWN_MAX = 20  # on standard error

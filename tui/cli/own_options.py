@@ -20,7 +20,7 @@ from cluster.maelstrom.nemesis import NEMESES
 from tui.cli.user_paths import state_home
 
 DEFAULT_NODES = 5
-RUNS_KEPT = 50
+RUNS_KEPT = 50  # log directories to keep, one per run
 
 _LATENCY_MAX_US: Micros = 60 * SECOND
 _CLIENTS = re.compile(r"([0-9]{1,6})(n?)\Z")
@@ -63,6 +63,7 @@ def parse_nodes(count: int | None, names: str) -> tuple[NodeId, ...]:
 
 
 def parse_clients(text: str, nodes: int) -> int:
+    """Return the number of clients from `--clients`: a count, or a count per node such as `2n`."""
     found = _CLIENTS.match(text.strip().lower())
     if found is None:
         raise UsageError(f"--clients: expected a number, or a number per node such as 2n, got {text[:40]!r}")
@@ -79,6 +80,7 @@ def parse_availability(text: str) -> float:
 
 
 def parse_nemesis(text: str, nodes: int) -> tuple[str, ...]:
+    """Return the kinds of fault that `--nemesis` lists, or () for "none"."""
     kinds = tuple(dict.fromkeys(text.lower().replace(",", " ").split()))
     if kinds == ("none",):
         return ()

@@ -29,10 +29,12 @@ def identify_state(view: ClusterView) -> Hashable:
 
 
 def describe_state(view: ClusterView) -> str:
+    """Return the dashboard's current narration as plain text."""
     return plain(with_full_stop(narrate(view).text))
 
 
 def describe_status(view: ClusterView) -> list[str]:
+    """Return the narration, followed by the counts of running nodes and successful operations."""
     running = sum(node.process == "up" for node in view.nodes.values())
     lines = [describe_state(view), f"{running} of {count(len(view.nodes), 'node')} running."]
     if view.ops is not None:

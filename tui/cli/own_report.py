@@ -20,6 +20,7 @@ def derive_own_verdict(
 ) -> RunVerdict:
     """Return the exit code and its reason.
 
+    `lines` are the results of the script's lines. `environment` describes an environment failure, if there was one.
     If the user quit before the final checks (`is_interactive`), only what has failed so far counts.
     """
     traffic = view.traffic

@@ -1,4 +1,7 @@
-"""`faultline screenshots`: regenerate the screenshots from runs of a real cluster."""
+"""`faultline screenshots`: regenerate the screenshots from runs of a real cluster.
+
+A *shot* defines one screenshot: the run, the state to wait for and the keys to press (`tui.tools.screenshots.catalog`).
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ from tui.tools.screenshots.catalog import (
 
 # Recording attempts per run. Elections are random, so not every run has a stale leader beside a new one.
 RECORDING_ATTEMPTS = 4
-DRILL_BATCHES = 24
+DRILL_BATCHES = 24  # the most workload runs in the drill that is captured
 NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DEBUG_SHOT.name, ANIMATION.name)
 
 

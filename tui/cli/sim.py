@@ -84,7 +84,8 @@ _COUNTER_LABELS = {
 
 _SEEDS_MAX = 100_000_000
 _PROGRESS_EVERY_S = 2.0
-WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half of it exceeds the compile time
+# Suggest `faultline compile` if the sweep needs this much longer. Compiling halves that time, which repays its cost.
+WORTH_COMPILING_S = 240.0
 
 
 @click.command("sim", epilog=EPILOG)

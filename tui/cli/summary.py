@@ -118,7 +118,10 @@ def format_operations(ops: Mapping[str, int]) -> str:
 
 
 def _tuning_rows(report: dict[str, Any]) -> list[Row]:
-    """Return three rows for each period with constant `tune` settings, or none if the run never used any."""
+    """Return the settings, false suspicions and detections of each period between `tune` commands, one row each.
+
+    Return no rows if the run kept the default settings throughout.
+    """
     periods = report["tunings"]
     if len(periods) < 2 and not report.get("set"):
         return []
@@ -153,6 +156,7 @@ def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:
 
 
 def other_command_row(entry: dict[str, Any]) -> Row:
+    """Format the result of a command that came from outside the script."""
     origin = f"by {entry['by']} at {entry['at_ms'] / 1000:.1f} s"
     return outcome_label(entry["outcome"]), f"{display_command(entry['text'])} ({origin}): {entry['detail']}"
 

@@ -2,6 +2,8 @@
 
 A *witness* is a small set of operations on one key that cannot be linearized (see `cluster.check.witness`).
 
+A *history position* is the place of an invocation or a return in the order of events. A *lane* is one line of text.
+
 Invariants:
 - No line exceeds `width`, whatever names and values the history has.
 - The horizontal axis shows order, not duration. Each invocation and return gets its own column if there is room.
@@ -20,7 +22,7 @@ from tui.cli.wrapping import wrap_words
 WIDTH = 80
 LANES_MAX = 12
 OPERATIONS_MAX = 24
-VALUE_MAX = 600
+VALUE_MAX = 600  # characters of a value that are shown
 _LETTERS = "abcdefghijklmnopqrstuvwxyz"
 _NAME_MAX = 20
 # Minimum distance between columns, enough for ├a┤.
@@ -189,7 +191,7 @@ def format_value(value: State) -> str:
 
 
 def _format_interval(entry: WitnessOperation, since_ns: int, size: int, unit: str) -> str:
-    """Format an operation's invocation and return times, relative to `since_ns`."""
+    """Format an operation's invocation and return times, relative to `since_ns`. One `unit` is `size` nanoseconds."""
     operation = entry.operation
     end_text = "unknown" if operation.outcome == "info" else "open"
     if entry.returned_at is not None:

@@ -4,8 +4,8 @@ In this incident, a refund service crashes before responding, and the retry refu
 
 Workload: 20 cancelled orders with two refunds each.
 
-A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the key and its
-storage.
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the retries, the
+idempotency key, and where the service stores the result for each key.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from scenarios.metamorphic import MetamorphicCase
 ORDERS = 20
 GOODS_CENTS = 50_00
 SHIPPING_CENTS = 5_00
-CRASHES = 3
+CRASHES = 3  # times that the service crashes between committing a refund and responding
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

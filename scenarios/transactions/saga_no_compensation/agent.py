@@ -38,7 +38,7 @@ async def main(process: Process) -> None:
 
 
 async def _are_all_settled(flight: RpcClient, hotel: RpcClient, booking_count: int) -> bool:
-    """Return whether the hotel has handled every booking and the number of valid tickets equals that of rooms."""
+    """Return whether the hotel has handled every booking, and there are as many valid tickets as booked rooms."""
     rooms = (await hotel.call_until_answered("status")).body
     tickets = (await flight.call_until_answered("status")).body
     return bool(rooms["taken"] + rooms["refused"] == booking_count and tickets["taken"] == rooms["taken"])

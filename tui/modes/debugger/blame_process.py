@@ -18,7 +18,7 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 
-LINE: Final = "blame"
+LINE: Final = "blame"  # the debugger command that the worker runs
 
 
 class _BlameReply(msgspec.Struct):

@@ -10,6 +10,7 @@ from tui.state import UiState
 
 TOPICS = {"debugger": "Timeline"}
 
+# Each group maps action names to priorities. A narrow footer drops the highest numbers first.
 # The lab's keys appear only on the timeline tab, where freezing the lab matters more than injecting faults.
 _FOOTER_GROUPS = (
     {"cut": 3},

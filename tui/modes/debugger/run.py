@@ -28,6 +28,7 @@ from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # about 20 ms
+# The `DebugView` field values that clear the command output.
 NO_ANSWER: Final[dict[str, object]] = {"command": "", "answer": (), "reasons": ()}
 # Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
 STEPS_BEFORE_FIRST_DRAWING = 1_600

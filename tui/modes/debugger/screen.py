@@ -15,7 +15,7 @@ from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 
-BELOW_LINES = 10
+BELOW_LINES = 10  # height of the MESSAGE and WHY panes below the diagram
 BELOW_LINES_ROOMY = 16  # on a large terminal, and while command output is shown
 
 
@@ -28,7 +28,7 @@ class TimeScreen(ModeScreen):
         Pane("reasons", "WHY"),
     )
     ANSWER = Pane("reasons", "ANSWER")  # replaces WHY while command output is shown
-    OTHER = Pane("other", "TIMELINE")
+    OTHER = Pane("other", "TIMELINE")  # the second diagram in a comparison
     VIEW = DebugView
     TITLE = "time_title"
     SUMMARY = "time_state"
@@ -63,7 +63,10 @@ class TimeScreen(ModeScreen):
         return super().repaint(view, ui, position)
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Keep both compared branches visible on a small terminal, one above the other."""
+        """Return the panes shown with the focused pane, `chosen`, on a small terminal.
+
+        In a comparison, each branch's diagram is shown with the other one. Otherwise, the focused pane is shown alone.
+        """
         pairs = {"diagram": ("other",), "other": ("diagram",)}
         return pairs.get(chosen, ()) if self._compared is not None else ()
 

@@ -1,4 +1,4 @@
-"""What the drill's input handlers share: the drill, its view, the UI state and the submission of commands."""
+"""Gives the on-call console's key handlers access to the running drill, its view and the UI state."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Handles the keys of the console's dialogs and of its prompts for free text."""
+"""Handles the keys of the console's dialogs and of its prompts for free text.
+
+The *detail* is the part of a diagnosis that only the logs show, such as the affected order.
+A *pin* is a log line that the trainee has attached as evidence. A *page* is an alert sent to the trainee.
+"""
 
 from __future__ import annotations
 

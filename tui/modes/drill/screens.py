@@ -35,7 +35,7 @@ SIDE_PANES = {"pins": "p", "service": "o"}
 ALERTS_HEIGHT = 6
 ALERTS_HEIGHT_WIDE = 9
 ALERTS_HEIGHT_SMALL = 5
-EXTRA_LINES_MAX = 2
+EXTRA_LINES_MAX = 2  # lines that the ALERTS pane may grow by, for hints and further alerts
 DIALOG_PANE = "console_dialog"
 
 

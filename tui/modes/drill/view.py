@@ -1,6 +1,12 @@
 """The immutable data that the on-call console and the debrief render, built by `tui.modes.drill.run`.
 
 Before the debrief, a view must not reveal the incident's name, title or faults.
+
+Terms:
+- A *pin* is a log line, or a whole log file, that the trainee has attached as evidence.
+- The *detail question* asks for a fact that only the logs show, such as the affected order.
+- A *release* is a simulated deployment that changes a setting.
+- The *scoring clock* measures response times. An instructor can stop it.
 """
 
 from __future__ import annotations
@@ -24,7 +30,7 @@ LOG_PANE = 1 + PANES.index("log")
 CHANGES_PANE = 1 + PANES.index("changes")
 PROCESSES_PANE = 1 + PANES.index("processes")
 DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
-UPDATE_DUE_SHARE = 2 / 3  # of the update interval
+UPDATE_DUE_SHARE = 2 / 3  # a status update is due after this share of `DrillView.update_interval_s`
 
 
 class Batch(msgspec.Struct, frozen=True):
@@ -163,7 +169,7 @@ class Debrief(msgspec.Struct, frozen=True):
         summary: The trainee's summary.
         penalties: The deductions from the sum of the parts, such as those for hints and needless changes.
         incomparable_reason: Why the score cannot be compared with those of other trainees; "" if it can.
-        pins: The trainee's pins, each with its relevance. Empty under scoring rules 1.
+        pins: The trainee's pins, each with its relevance. Empty under version 1 of the scoring rules.
         detail: The trainee's answer to the detail question; None if no detail was scored.
         command_argument: The slug or path that names the incident on the command line.
         warnings: Why a file of measured effects could not be used.
@@ -228,12 +234,12 @@ class DrillView(ModeView, frozen=True):
         summary: The trainee's summary.
         detail_question: The question that completes the diagnosis; "" if the drill asks none.
         detail: The trainee's answer to it.
-        pins: The pinned lines by reference, with their text, and the pinned files with "".
+        pins: The text of each pin by its reference, such as `4:ledger/payd:12`. The text is "" for a whole file.
         last_update: The text of the latest status update.
         update_age_s: The time since that update, or since the first page, on the scoring clock.
         update_interval_s: The longest time without a status update that earns full points.
         search: The latest search of the completed batches.
-        release_ids: The id of each release, by the text of its change.
+        release_ids: The ID of each release, keyed by the text of its entry in `changes`.
         changes: The service's change log: releases and the trainee's own changes.
         resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
         needs_comparison: Whether an extra batch will run at the end without mitigations, for comparison.

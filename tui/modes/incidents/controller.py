@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from tui.modes.incidents.runs import IncidentRuns, RunDefaults
 
 SCREENS = ("incidents", "run")
-TABLE_PANES = (*SIDES, "differences")
-WRITE_VERB = "write:"
+TABLE_PANES = (*SIDES, "differences")  # the panes whose table scrolls when zoomed
+WRITE_VERB = "write:"  # identifies the prompt for typing into a collaborative editor
 WRITE_HINT = "Press space or enter to send each word, or esc to stop typing."
 
 

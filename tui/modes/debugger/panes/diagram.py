@@ -32,9 +32,9 @@ from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, window_around
 
-_TIME_CELLS = 7
-_MARK_CELL = 8
-_GUTTER = 10
+_TIME_CELLS = 7  # width of a row's timestamp
+_MARK_CELL = 8  # x position of the selection, cause or effect mark
+_GUTTER = 10  # cells left of the diagram, for the timestamp and the mark
 HEADING_INTERVAL = 40  # rows between repeated headings in an export
 _ROWS_BEFORE = 3  # rows above the selection in a comparison, where the differences follow it
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}

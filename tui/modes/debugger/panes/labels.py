@@ -43,6 +43,7 @@ from cluster.telemetry.turns import (
 )
 from tui.widgets.drawing.spans import count, duration, join_names
 
+# The short label for each kind of message.
 _SHORT = {
     REQUEST_VOTE: "vote?",
     PRE_VOTE: "pre?",
@@ -51,6 +52,7 @@ _SHORT = {
     HEARTBEAT_RESPONSE: "ok",
     GOSSIP: "gossip",
 }
+# Process state -> (singular, plural) verb phrase.
 _PROCESSES = {
     "up": ("starts", "start"),
     "down": ("is down", "are down"),
@@ -91,7 +93,12 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
 
 
 def _observed_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
-    """Return the type with ever fewer of the body's fields, then with their values only, then shortened."""
+    """Return labels for a message of a user-supplied node, longest first.
+
+    1. The message type `kind` and the body's fields as `name=value`, dropping one field at a time.
+    2. The type and the values alone.
+    3. The type alone, then its abbreviations.
+    """
     fields = message.field_labels()
     with_fields = [" ".join([kind, *fields[:kept]]) for kept in range(len(fields), 0, -1)]
     values = [field.partition("=")[2] for field in fields]
@@ -102,7 +109,10 @@ def _observed_labels(kind: str, message: ObservedMessage) -> tuple[str, ...]:
 
 @lru_cache(maxsize=256)
 def fold_labels(row: DiagramRow, *, is_observed: bool = False) -> tuple[str, ...]:
-    """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`."""
+    """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`.
+
+    `is_observed` is true for user-supplied nodes, whose messages are counted by their own type names.
+    """
     kinds, lost = count_messages(row)
     amounts = [f"{number:,} {kind}" for kind, number in kinds.most_common()] if is_observed else _amounts(kinds)
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)

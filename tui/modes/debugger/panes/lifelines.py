@@ -20,10 +20,10 @@ from tui.widgets.log_cells import term_style
 
 LINES = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
 COLUMN_GAP_MIN = 7  # cells between two lifelines
-_LEFT = 2
-_RIGHT = 15
+_LEFT = 2  # margin before the first lifeline, in cells
+_RIGHT = 15  # margin after the last lifeline
 _RIGHT_NARROW = 5
-_NARROW = 90
+_NARROW = 90  # a pane narrower than this uses `_RIGHT_NARROW` as its right margin
 
 
 class NodeAtStep(msgspec.Struct, frozen=True):

@@ -30,7 +30,8 @@ from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
-_LEAD = 10
+_LEAD = 10  # width of the label column, in cells
+# Display names of a node's state fields.
 _FIELDS = {
     "last_index": "last index",
     "last_term": "last term",

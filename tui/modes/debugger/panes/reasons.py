@@ -9,11 +9,11 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, window_around, wrap_to_rows
 
 PANE = 3  # pane number
-_STEP = 8
+_STEP = 8  # width of the step number column, in cells
 # Line limits for one entry.
-_LINES_MAX = 2
-_ANSWER_LINES_MAX = 4
-_CHOSEN_LINES_MAX = 12
+_LINES_MAX = 2  # a cause
+_ANSWER_LINES_MAX = 4  # a line of command output
+_CHOSEN_LINES_MAX = 12  # the selected entry
 _OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, the overflow count could cover the selected line
 
 

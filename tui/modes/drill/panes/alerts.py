@@ -1,4 +1,7 @@
-"""The ALERTS pane of the on-call console: the alerts with their current values, and the hints."""
+"""The ALERTS pane of the on-call console: the alerts with their current values, and the hints.
+
+A *page* is the notification that the trainee receives when an alert fires.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,7 @@ def _alert_rows(view: DrillView, alert: AlertState, width: int) -> list[Row]:
 
 
 def _page_row(view: DrillView) -> Row:
-    """Render when the first page came and whether it was acknowledged, which also covers the later ones."""
+    """Render the time of the first page and whether it was acknowledged. One acknowledgement covers all pages."""
     first = view.pages[0]
     paged = (f"   first page at {format_minutes(first.at_s)} in batch {first.batch}", "dim")
     if view.acknowledged_s is None:

@@ -1,4 +1,7 @@
-"""The CHANGES pane of the on-call console: the service's change log (releases and trainee changes), oldest first."""
+"""The CHANGES pane of the on-call console: the service's change log (releases and trainee changes), oldest first.
+
+A *release* is a simulated deployment that changes a setting. It may or may not have triggered the incident.
+"""
 
 from __future__ import annotations
 

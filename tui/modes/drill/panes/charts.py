@@ -2,6 +2,9 @@
 
 All charts share one time axis, which gives every batch the same number of columns and skips the idle time between
 batches. A column shows the highest one-second sample in its period, or the batch's value if a batch has few columns.
+
+A *batch* is one run of the service's workload. A *signal* is a service-level metric of one batch, such as its traffic,
+and a *trend* is that signal over all batches. The *baseline* is its mean in the healthy batches before the incident.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 # Offer a hint if there is still no diagnosis this many batch intervals after the first page.
 HINT_OFFER_AFTER_BATCHES = 3
-PINS_MIN = 2
+PINS_MIN = 2  # the recommended number of pins (log lines attached as evidence)
 PINS_MAX = 5
 UNSCORED_NOTICE = (
     "The last batch (marked ?) is not scored because this host was overloaded. "

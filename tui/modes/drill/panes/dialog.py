@@ -1,6 +1,9 @@
 """The console's dialogs: diagnose, mitigate, hint, resolve, severity, the service overview and the list of pins.
 
 A dialog never reveals whether a diagnosis is correct or whether a mitigation will work.
+
+The *detail* is the part of a diagnosis that only the logs show, such as the affected order.
+A *pin* is a log line that the trainee has attached as evidence.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """The LOG pane of the on-call console: the merged log of all processes, optionally filtered by process or text.
 
 The pane shows one batch (one run of the service's workload) at a time, or the matches of a search in all batches.
+
+A line's *origin* is its service and process, such as `payment-worker[w1]`. Its *reference* identifies it by batch, file
+and line number, such as `4:ledger/payd:12`.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def blocks(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:
-    """Render each pin with its reference and text. The pin at the index `selected` has the cursor."""
+    """Render each pin with its reference, such as `4:ledger/payd:12`, and text. `selected` is the cursor's index."""
     if not view.pins:
         return [wrap_to_rows(NO_PINS, width - 2, "dim", " ")]
     result = []

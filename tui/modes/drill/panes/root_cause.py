@@ -1,4 +1,8 @@
-"""The debrief's ROOT CAUSE pane: the cause, the trainee's detail and pins, the lesson and the action items."""
+"""The debrief's ROOT CAUSE pane: the cause, the trainee's detail and pins, the lesson and the action items.
+
+The *detail question* asks for a fact that only the logs show, such as the affected order.
+A *pin* is a log line that the trainee has attached as evidence.
+"""
 
 from __future__ import annotations
 

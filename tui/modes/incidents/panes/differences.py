@@ -23,8 +23,8 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, group_digits, join_names, pad, width_of, wrap_to_rows
 
 _MARK_BY_RANK = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
-_NAMES_MAX = 30
-_NAMES_LISTED_MAX = 3
+_NAMES_MAX = 30  # characters for the row names at the start of a table line
+_NAMES_LISTED_MAX = 3  # with more row names than this, show the first and count the others
 _GAP = 2
 _ZOOMED_TABLE_LINES_MIN = 3  # the heading, one row to scroll, and the count of the other rows
 _LABEL_WIDTH = 14  # width of the label column
