@@ -167,7 +167,11 @@ def _split_credentials(url_format: UrlFormat, server: str) -> tuple[str, str, st
 
 
 def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, safe_to_quote: bool) -> Address:
-    """Return `common` with the host and port in `text`. `safe_to_quote` means that `text` holds no password."""
+    """Parse `text` as HOST[:PORT], and return a copy of `common` with that host and port.
+
+    `common` holds what the hosts of one URL share: the scheme, credentials, database and options.
+    `safe_to_quote` means that `text` cannot be part of a password, so an error message may quote it.
+    """
     if text.count(":") > 1 and not text.startswith("["):
         raise UsageError(
             f"an IPv6 address needs brackets: expected {url_format.plain_scheme}://[::1]:{url_format.port}"

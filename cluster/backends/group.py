@@ -80,9 +80,10 @@ class Group:
 
     # One URL per server, in the order of `GroupSpec.names`. Processes see them as `process.backends[NAME]`.
     urls: tuple[str, ...]
-    # Whether the servers inject faults on the links between them themselves.
+    # Whether the servers have built-in fault injection for their server-to-server links (see `apply`).
     injects_link_faults = False
-    # The server-to-server addresses, if `injects_link_faults` is false. The runner puts a fault proxy before each.
+    # The server-to-server addresses, if `injects_link_faults` is false. The runner then injects link faults through
+    # one proxy in front of each address.
     peers: tuple[str, ...] = ()
     # Whether the servers keep running while the run is frozen, because their clocks cannot be stopped.
     runs_while_frozen = False

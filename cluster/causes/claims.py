@@ -1,6 +1,7 @@
 """The claims that apply to every protocol. A claim is one checkable statement, and one line, of a `why` answer.
 
-A step is one numbered event of the run, and a turn is one node's handling of one input.
+A step is one numbered event of the run, and a turn is one node's handling of one input. Messages and faults are
+referred to by id: an integer field named `message`, `messages` or `fault` holds ids.
 
 Invariants:
 - Every claim has a `step` that the debugger can go to. Unless a field says otherwise, it describes that step's end.
@@ -50,7 +51,12 @@ class Operation(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Losses(msgspec.Struct, frozen=True):
-    """Messages lost for the same cause (`LostMessage.why`). `fault` is the id of the responsible fault, or 0."""
+    """Messages that were lost for the same cause.
+
+    Attributes:
+        cause: A code such as "cut" (partition) or "down". `cluster.telemetry.turns.LostMessage.why` lists them.
+        fault: The id of the responsible fault, or 0.
+    """
 
     messages: tuple[int, ...]
     cause: str
@@ -135,7 +141,7 @@ class Claim(Tagged, frozen=True):
 
     @property
     def subject_node(self) -> NodeId:
-        """For an event, the node that it is about (see `Pattern.subjects`), or ""."""
+        """The node that a search can select this claim by (`Pattern.subjects`), such as the suspected node, or ""."""
         return ""
 
 

@@ -2,6 +2,9 @@
 
 A line that does not start with a debugger command is parsed as a lab command, so faults have the same syntax as
 everywhere else. A syntax error raises `UsageError` with the column and what was expected there.
+
+A *step* is one numbered event of the run, and a *pattern* is a search expression such as `role leader`. A *branch* is
+an alternative continuation of a simulated run, for example with one message dropped.
 """
 
 from __future__ import annotations
@@ -37,7 +40,12 @@ _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
 
 class RunPosition(msgspec.Struct, frozen=True):
-    """A position in a run. `kind` is "step", "message", "time" (µs), "begin", "end", "violation" or "pattern"."""
+    """A position in a run.
+
+    Attributes:
+        kind: "step", "message", "time", "begin", "end", "violation" or "pattern".
+        number: The step number, the message id or the time in microseconds, depending on `kind`.
+    """
 
     kind: str
     number: int = 0

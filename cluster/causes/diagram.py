@@ -59,8 +59,9 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
         message_kind: The kind of all messages in the row.
         kinds: In a fold, the number of messages of each kind.
         lost: In a fold, how many of those messages were lost.
-        ahead: The (node, step) of each role change that is drawn in a row above, although it happened after this row
-            began. This row is drawn with the new role, so that the node's lifeline stays consistent.
+        ahead: Role changes, as (node, step), that appear above this row although they happened after it began. This
+            occurs when the message that changes a role joins an earlier row. This row is drawn with the new role, so
+            that the node's column does not switch back to the old one.
         is_background: Whether the row's messages are background traffic, such as gossip.
     """
 
@@ -401,8 +402,11 @@ class _Folds:
     def _fold(self, *, quiet: bool) -> None:
         """Collapse the waiting rows into a fold, or emit the routine ones singly if they have too few messages.
 
-        Background rows with no routine row among them keep waiting, unless `quiet` is set. `quiet` means that the trace
-        ends here, or that the next notable row is more than `ROW_SPAN_MAX_US` after the previous one.
+        If only background rows are waiting, they are collapsed only if `quiet` is set, and otherwise keep waiting.
+
+        Args:
+            quiet: Whether the trace ends here, or the rows were queued during a lull: the rows that stay visible
+                before and after them are more than `ROW_SPAN_MAX_US` apart.
         """
         waiting = self._waiting
         routine = self._routine

@@ -71,8 +71,8 @@ class EventType(msgspec.Struct, frozen=True):
         is_input: Whether `to` stops before the matching turn instead of after it.
         choices: The valid values, if the event's value is one of a few words.
         shorthands: Words that stand for the event with a value, as (word, value).
-        read: Parses the words after the name instead of the default syntax. The given pattern has the event's name,
-            and in `of` the node that preceded it.
+        read: A parser for the words after the name, which replaces the default syntax. It completes the given pattern,
+            in which `event` is already set, and `at_nodes` too if the user typed `NODE NAME`.
         check_trace: Raises `UsageError` if a trace cannot contain the event, such as one from an older release.
     """
 
@@ -183,10 +183,10 @@ class Explainer:
     def subject_finder(
         self, trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int
     ) -> Callable[[], tuple[int, str] | None] | None:
-        """Support the hint for a `why` question that was asked too early, such as `why commit 21` before entry 21.
+        """Return a function that finds the step from which a `why` question has an answer.
 
-        The returned function searches the trace so far. It returns the (step, description) from which the question
-        has an answer, or None.
+        The debugger suggests that step if the question was asked too early, such as `why commit 21` before entry 21
+        exists. The function searches the trace so far, and returns (step, description), or None if it finds none.
         """
         return None
 

@@ -18,6 +18,7 @@ def is_node(name: str) -> bool:
 
 
 def participant_number(name: str) -> int:
+    """Return a participant's sort key: 3 for `n3`, and a number above every node's for a client or service."""
     return node_number(name) if is_node(name) else _FIRST_OTHER_NUMBER + OTHER_PARTICIPANTS.index(name)
 
 

@@ -81,7 +81,7 @@ def read_pattern(line: WordReader, protocols: ProtocolSet) -> Pattern:
     - `EVENT [VALUE] [of NODES]`, or `NODE EVENT [VALUE]`
     - `NODE`, which matches any change of that node's role or leader
 
-    In an observed trace, any other word is text to find in a message's body.
+    In a trace of user-supplied nodes (an *observed* trace), any other word is text to find in a message's body.
     """
     start = line.column - 1
     if protocols.is_observed and line.next and not is_node(line.next) and not _is_event(line.next, protocols):

@@ -10,7 +10,7 @@ import msgspec
 from cluster.causes.claims import Claim, Omitted, TraceIncomplete
 from cluster.causes.rendering import render
 
-REASONS_MAX: Final = 16
+REASONS_MAX: Final = 16  # the most lines of a causal chain that are printed in full
 
 
 class Reason(msgspec.Struct, frozen=True):
@@ -31,7 +31,10 @@ def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
 
 
 def shorten_chain(claims: Iterable[Claim]) -> list[Claim]:
-    """Remove repeated claims, then fold the middle of a chain longer than `REASONS_MAX`. Trace gaps stay visible."""
+    """Remove repeated claims. If more than `REASONS_MAX` remain, replace the middle ones with one `Omitted` claim.
+
+    Claims that report a gap in the trace are never omitted.
+    """
     chain = list(dict.fromkeys(claims))
     if len(chain) <= REASONS_MAX:
         return chain

@@ -1,7 +1,8 @@
 """Renders claims, the statements of a `why` answer, as English text. The wording depends only on the claim.
 
 The functions marked `singledispatch` are extension points: each protocol registers the text of its own claims,
-messages, inputs and effects with them.
+messages, inputs and effects with them. A *turn* is one node's handling of one input, and its *effects* are the changes
+that other nodes can notice.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ _LOSS_CAUSES: Final = {
     "overflow": "the receiver's queue was full",
     "dropped": "dropped by the user",
 }
+# For each cause of a gap in the trace, the phrase that says when the missing events happened.
 GAP_PERIODS: Final = {
     GapCause.BEFORE_TRACE: "before tracing began",
     GapCause.TRACING_OFF: "while tracing was off",
@@ -56,7 +58,7 @@ def pending_state(message: MessageSummary) -> str:
 
 @singledispatch
 def effect_phrases(effects: claims.Effects | None) -> list[str]:
-    """Return one predicate for each effect of a turn, such as `follows n2`."""
+    """Return one verb phrase for each effect of a turn, such as `follows n2`."""
     return []
 
 
@@ -138,7 +140,7 @@ def input_text(input: claims.Input, node: NodeId) -> str:
 
 
 def effects_text(effects: claims.Effects | None) -> str:
-    """Return the effects as a predicate, such as `follows n2 and commits up to 9`, or "" if there are none."""
+    """Return the effects as one verb phrase, such as `follows n2 and commits up to 9`, or "" if there are none."""
     return joined(effect_phrases(effects))
 
 

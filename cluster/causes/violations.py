@@ -30,7 +30,13 @@ class CitedObservation(Protocol):
 
 
 class RecordedViolation(msgspec.Struct, frozen=True):
-    """The first violation that one of the lab's checkers reported."""
+    """The first violation that one of the lab's checkers reported.
+
+    Attributes:
+        evidence: The checker's one-line summary.
+        witness: Supporting lines of text, which are shown if there are no `observations`.
+        observations: The records that the checker cites.
+    """
 
     check_name: str
     evidence: str
@@ -52,7 +58,14 @@ def explain_violation(
     injected_bugs: Sequence[str],
     witnesses: Sequence[claims.Witnessed] = (),
 ) -> list[Claim]:
-    """Explain a violation: the checker's evidence, the records that it cites, and the causes that a protocol finds."""
+    """Return the claims (the lines of the answer) that explain a violation reported at `step`.
+
+    They are, in order:
+    - The checker's summary.
+    - `witnesses`: one claim for each record that the checker cites.
+    - The causes that a protocol finds, or else the causes of the step.
+    - The run's injected bugs, if there are no `witnesses`.
+    """
     explainer = trace.protocols.explainer_of_invariant(violation.check_name)
     cited_nodes = [node for node in nodes if any(witness.node == node for witness in witnesses)]
     subject = ViolationSubject(

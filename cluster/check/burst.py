@@ -20,8 +20,8 @@ from cluster.check.configuration import Config, Value
 from cluster.check.register import Op
 from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
 
-BUDGET_STEPS = 4_000
-NEVER = 1 << 62
+BUDGET_STEPS = 4_000  # the step limit of one search
+NEVER = 1 << 62  # the completion position of an operation that has not succeeded: after every event
 
 # The record type ("invoke", "ok", "fail" or "info") and its operation.
 HistoryEvent = tuple[str, Op]
@@ -130,7 +130,10 @@ class Burst:
         )
 
     def _next_completion(self, done: int) -> int:
-        """Return the position of the first completion not yet linearized. Later invocations are not eligible."""
+        """Return the position of the earliest `ok` whose operation is not in the mask `done`, or `NEVER`.
+
+        Only operations that were invoked before this position are eligible.
+        """
         return next((returned_at for returned_at, bit in self._required_completions if not done & bit), NEVER)
 
     def successors(self, node: Node) -> list[Node]:

@@ -26,8 +26,8 @@ from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN
 
-_BUDGET_STEPS = 60_000
-_STEPS_PER_CHECK_MAX = 2_000
+_BUDGET_STEPS = 60_000  # the search steps that all checks of one `BudgetedChecker` share, by default
+_STEPS_PER_CHECK_MAX = 2_000  # the most of that budget that one depth-first search may use
 _NEARBY_OPERATIONS = 200  # the operations before an excerpt that `drop_older_operations` keeps
 # How many of the latest mutations are examined as the one that a stale read missed.
 _MISSED_MUTATIONS_MAX = 8
@@ -213,7 +213,11 @@ def _earlier_mutations(history: Sequence[Operation], at: int) -> list[int]:
 def drop_unobserved(
     kept: Sequence[Operation], to_remove: Iterable[Operation], culprit: Operation, has_appends: bool
 ) -> list[Operation]:
-    """Remove `to_remove` from `kept`, except for the culprit and mutations that a remaining operation may observe."""
+    """Return the operations in `kept` without those in `to_remove`.
+
+    Two kinds of operation are never removed: `culprit` (the operation that cannot be linearized), and any mutation
+    whose value a remaining read or CAS may have observed.
+    """
     removed = {o for o in to_remove if o is not culprit}
     while True:
         values = {observed_value(o) for o in kept if o not in removed and o.f in ("read", "cas")}

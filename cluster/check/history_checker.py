@@ -36,10 +36,10 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 LINEARIZABLE = "linearizable"
 NOT_LINEARIZABLE = "not-linearizable"
-SLICE_STEPS = 500
-# A step costs about 20 microseconds, and 300 bytes at most.
+SLICE_STEPS = 500  # one slice: the search steps that a key gets before the next key is advanced
+# The default step limit for a whole history. A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
-_PREFIX_STEPS = 2_000
+_PREFIX_STEPS = 2_000  # the step limit for each prefix that is checked to find the shortest violating one
 # With more than `_FULL_SEARCH_OPERATIONS_MAX` operations, only the last `_EXCERPT_OPERATIONS` operations of a prefix
 # are searched, for at most `_POSITIONS_MAX` prefixes.
 _FULL_SEARCH_OPERATIONS_MAX = 1_000
@@ -197,7 +197,11 @@ class KeyChecker:
         self._graph = None if self.state else graph
 
     def _try_excerpt_when_stuck(self, stuck: int) -> None:
-        """Try to prove a violation on an excerpt once the search has been stuck for `_STUCK_SLICES` slices."""
+        """Count a slice that ended at position `stuck`, the first completion that the search has not passed.
+
+        After `_STUCK_SLICES` slices at the same position, try to prove a violation on a short part of the history
+        around it (see `excerpt`).
+        """
         if stuck != self._stuck_at:
             self._stuck_at = stuck
             self._stuck_slices = 0

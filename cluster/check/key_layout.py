@@ -4,8 +4,8 @@ The key is in the `key` field, in the value (`[key value]`, `[key [expected new]
 if the history has a single register.
 
 Invariants:
-- A history uses one layout. Values are split if all of them can be, or if one is unambiguous: a read invoked with
-  `[key nil]`, or a three-element compare-and-set.
+- A history uses one layout. The key is taken from the value if every invocation's value has one of the shapes above,
+  or if any invocation is unambiguous: a read of `[key nil]`, or a compare-and-set with three elements.
 - An invocation in another layout is rejected, because it would be checked as a separate key. So is a read result that
   is a sequence but not a pair: commas are whitespace in EDN, so `1,5` is two values.
 """
@@ -61,7 +61,10 @@ class KeyLayout(msgspec.Struct, frozen=True):
 
 
 def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> KeyLayout:
-    """Detect the key layout from the invocations. `operation_kinds` maps operation names to model functions."""
+    """Detect the key layout from the invocations.
+
+    `operation_kinds` maps the history's operation names to the model's, such as "get" to "read".
+    """
     key_field_line = key_in_value_line = unambiguous_line = 0
     all_paired = True
     for entry in entries:

@@ -73,7 +73,10 @@ class LinearizationGraph:
         self._observable_until = self._last_observers()
 
     def _observations(self) -> dict[str, int]:
-        """Map each observed value to the index of its last observer. Indeterminate operations come last."""
+        """Map each observed value to the index of the last read or CAS that observes it.
+
+        Indeterminate operations are numbered after all successful ones.
+        """
         found: dict[str, int] = {}
         for number, operation in enumerate((*self.returned, *self.indeterminate)):
             if operation.f in ("read", "cas"):
@@ -89,7 +92,10 @@ class LinearizationGraph:
         return self._last_observer(self._observable_text(state), first) < first
 
     def _last_observer(self, text: str, enough: int) -> int:
-        """Return the index of the last possible observer of a state, or -1. Stop early at any index >= `enough`."""
+        """Return the index of the last read or CAS that may observe the state `text`, or -1 if there is none.
+
+        The scan stops once it finds an index of at least `enough`, so such a result is only a lower bound.
+        """
         if not self._has_appends:
             return self._observed.get(text, -1)
         last = -1

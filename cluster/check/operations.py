@@ -24,8 +24,9 @@ from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, S
 from cluster.check.formats.order import is_in_order, sort_entries
 from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
 
-NEVER = 1 << 62
-# Operation name in a history -> model function. `delete` is a write of absent.
+NEVER = 1 << 62  # a position after every record, for a completion that does not occur
+# A model is the set of operations that a key supports. Each table maps the operation names that a history may use to
+# the model's own names (*model functions*), such as "get" to "read". `delete` is a write that makes the key absent.
 REGISTER = {"read": "read", "write": "write", "cas": "cas"}
 KV = {**REGISTER, "get": "read", "put": "write", "append": "append", "delete": "delete", "del": "delete"}
 _TRANSACTION_STEPS = ("r", "w", "append")  # the operations within a transaction

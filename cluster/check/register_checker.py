@@ -29,8 +29,9 @@ class RegisterChecker:
 
     Attributes:
         state: "" while undecided, then "ok", "violated" or "unknown".
-        position: If violated, the position that ends the non-linearizable prefix. If unknown and positive, the
-            position that no retained configuration passed.
+        position: If violated, the position (record index) that ends the non-linearizable prefix. If unknown, a
+            positive value is the position of a possible violation, which is unproven because the checker had dropped
+            some configurations to save time.
         valid_initial_values: The initial values from which the history checked so far is linearizable.
     """
 

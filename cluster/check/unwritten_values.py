@@ -13,11 +13,12 @@ from collections.abc import Callable, Sequence
 from cluster.check.models import OBSERVED_CHARS_MAX, State, quoted_content
 from cluster.check.operations import Operation
 
+# Converts a value to the text that is matched: `quoted_content` if the key has appends, or else `_full_text`.
 ToText = Callable[[State], str]
 
 
 class _WrittenValues:
-    """An index of one key's written values and appended pieces, with their invocation positions."""
+    """An index of one key's written values and *pieces* (the text that one append adds), with invocation positions."""
 
     def __init__(self, operations: Sequence[Operation], initial_values: Sequence[State], to_text: ToText) -> None:
         self._full_values: dict[str, int] = dict.fromkeys(map(to_text, initial_values), -1)

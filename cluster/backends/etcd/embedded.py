@@ -217,7 +217,7 @@ class RaftGroup(Group):
         return ()
 
     def epoch(self, name: str) -> int:
-        """Return the start number of a node's newest process."""
+        """Return how many times the node has been launched. This number identifies its newest process."""
         return self._epochs[name]
 
     def ready(self, event: NodeReady) -> None:
@@ -253,7 +253,7 @@ class RaftGroup(Group):
     def _trace_event(
         self, event: RoleReported | FaultPlanApplied | NodeState, kind: str, fields: dict[str, object]
     ) -> None:
-        """Trace an event, converting its timestamp from machine time to run time, which excludes freezes."""
+        """Write an event to its node's trace file, with the timestamp on the run's clock, which stops in a freeze."""
         self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 
     async def _wait_for_event(self) -> None:

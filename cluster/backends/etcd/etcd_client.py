@@ -55,6 +55,8 @@ _REJECTION_CODES = (
     rpc.StatusCode.NOT_FOUND,
     rpc.StatusCode.PERMISSION_DENIED,
 )
+# These translate a `Compare` to etcd's gRPC message: its target to the enum value and to the field that holds the
+# operand, and its relation to the enum value.
 _TARGETS = {"version": "VERSION", "create": "CREATE", "mod": "MOD", "value": "VALUE", "lease": "LEASE"}
 _FIELDS = {"version": "version", "create": "create_revision", "mod": "mod_revision", "value": "value", "lease": "lease"}
 _RELATIONS = {"=": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
@@ -178,7 +180,10 @@ class EtcdKv:
         await self._members.close()
 
     async def _read(self, stub: str, method: str, request: Any) -> Any:
-        """Send a read, and retry it on other members until the timeout. Raise `Refused` if it fails."""
+        """Send a read, and retry it on other members until the timeout. Raise `Refused` if it fails.
+
+        `stub` names the gRPC service and `method` its method, such as "kv" and "Range".
+        """
         clock = asyncio.get_running_loop().time
         deadline_s = clock() + self._members.timeout_s
         members = len(self._members)

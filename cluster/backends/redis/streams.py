@@ -2,7 +2,7 @@
 
 Invariants:
 - A group has one consumer at a time, so `claim` takes over all pending entries without a minimum idle time.
-- A stream expires an hour after its last entry, so an external server is left as it was found.
+- A stream expires an hour after its last entry, so a run leaves no streams behind on an external server.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from cluster.backends.redis.client import CONNECT_TIMEOUT_S
 from cluster.core.errors import EnvironmentFailed
 
 STREAM_TTL_S = 3_600
-BATCH_SIZE = 10
-_FIELD = b"body"
+BATCH_SIZE = 10  # the most entries that one request fetches from a stream
+_FIELD = b"body"  # the only field of a stream entry
 
 Entry = tuple[str, str, bytes]  # stream, id, body
 

@@ -13,6 +13,7 @@ import msgspec
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from cluster.core.types import NodeId
 
+# Values of the spec's `policy.seeds`: no seed is needed, or the seed is looked up in a key-value store.
 NONE = "none"
 REGISTRY = "registry"
 
@@ -22,7 +23,7 @@ class Layout(msgspec.Struct, frozen=True):
 
     Attributes:
         seeds: The seed nodes. None means that a restarted node needs no seed and uses its stored ring. An empty tuple
-            means that it looks the seed up in a key-value store (see `registry`).
+            means that it looks the seed up in a key-value store (see `cluster.backends.ringstore.registry`).
         delayed_nodes: The nodes that restart after the others, according to the spec's `policy.order`.
     """
 

@@ -19,7 +19,8 @@ from cluster.core.ringstore.ready import Hint, Persist
 from cluster.core.ringstore.ring import Member
 from cluster.workload.run_clock import now_us
 
-# Each record of `rows` is a `Cell`. Its column `over` is the timestamp of the cell that the writer had read.
+# The table `rows` has one record per `Cell`: `name` is the cell's column name and `stamp` its timestamp. `over` is the
+# timestamp of the earlier cell that the client had read before it wrote this one, or 0.
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS rows (
     key TEXT, name TEXT, stamp INTEGER, value TEXT, over INTEGER, PRIMARY KEY (key, name)
@@ -50,7 +51,7 @@ class RowFile:
         return _select_rows(self._connection)
 
     def hints(self) -> dict[int, Hint]:
-        """Return the stored hints by number."""
+        """Return the stored hints, keyed by the ID number under which each was written."""
         stored = self._connection.execute("SELECT number, hint FROM hints ORDER BY number")
         return {number: msgspec.msgpack.decode(hint, type=Hint) for number, hint in stored}
 

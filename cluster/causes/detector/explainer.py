@@ -34,9 +34,11 @@ from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, SILENT_SUSP
 from cluster.telemetry.gossip_trace import DetectorUpdate
 from cluster.telemetry.turns import TraceReport, Turn
 
+# The names of two events in search patterns: a node begins to suspect another, and it stops suspecting it.
 SUSPECTED: Final = "suspected"
 CLEARED: Final = "cleared"
-NEGATED: Final = "negated"  # the value of a `CLEARED` pattern that was written as `not suspected`
+# `not suspected` is parsed as the event `CLEARED`. This `Pattern.value` distinguishes it from `cleared`.
+NEGATED: Final = "negated"
 
 
 def _read_suspicion(line: WordReader, pattern: Pattern) -> Pattern:

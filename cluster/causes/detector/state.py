@@ -1,7 +1,7 @@
 """Reconstructs the state of a node's failure detector at any step of a trace, for `why` and `show`.
 
 The state comes from the detector updates recorded in the node's turns (one turn per handled input). A *subject* is a
-node that the detector monitors.
+node that the detector monitors, and a *snapshot* is the detector's recorded state for one subject.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ from cluster.telemetry.gossip_trace import DetectorUpdate
 
 
 class DetectorView(msgspec.Struct, frozen=True):
-    """The state of a node's failure detector after `step`, its last update, at time `now_us` on the node's clock."""
+    """The state of a node's failure detector after its last recorded update.
+
+    `step` is the step of that update, and `now_us` is its time on the node's clock.
+    """
 
     node: NodeId
     step: int
@@ -47,7 +50,7 @@ def is_convicted(snapshot: SubjectSnapshot) -> bool:
 
 
 def _aged(snapshot: SubjectSnapshot, elapsed_us: Micros) -> SubjectSnapshot:
-    """Return a snapshot as it is after a period without a heartbeat, a verdict or a change of settings."""
+    """Advance a snapshot by `elapsed_us`, assuming no heartbeat and no change of suspicion or settings meanwhile."""
     silence_us = snapshot.silence_us - snapshot.grace_us + elapsed_us  # negative during the grace period
     phi = phi_tenths(
         snapshot.decider,

@@ -1,5 +1,8 @@
 """Breakpoints that a live node evaluates itself: before it handles a message, or just after a local event.
 
+A breakpoint is a search pattern, such as `RequestVote from n4` (see `cluster.causes.patterns`). A turn is one node's
+handling of one input.
+
 A node can break only on what it observes while it handles an input, so not on a lost message, a crash or a fault.
 Roles follow the node's own view: `from leader` means the leader that it currently follows.
 """

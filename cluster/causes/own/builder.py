@@ -1,5 +1,8 @@
 """Converts the events of a lab of user-supplied nodes, in time order, into the records of a trace.
 
+A *step* is one numbered event of the trace. A *turn* is a step in which a node, client or service receives or sends
+messages, changes its role or restarts. A *routine* message is one that the debugger's diagram may collapse.
+
 Invariant: a message is delivered or lost only after a turn has sent it, even if its sending was not logged.
 """
 
@@ -33,8 +36,10 @@ from cluster.text.plaintext import mask_controls
 
 LabEvent = FaultBegan | FaultEnded | FreezeChanged | CheckStatusChanged | ProcessChanged | RoleReported
 
-SEND: Final = "(send)"  # the input kinds of turns that are not deliveries
+# `Turn.input_kind` of a turn that sends messages, and of one that changes a role. A delivery has its message's type.
+SEND: Final = "(send)"
 ROLE: Final = "(role)"
+# The names traced for a message without a type, and for all new types once there are `TYPES_MAX` of them.
 NO_TYPE: Final = "(no type)"
 OTHER_TYPES: Final = "(other)"
 # A type is routine once each node sends it this often, on average, within the window.
@@ -42,11 +47,16 @@ ROUTINE_MESSAGES_PER_NODE: Final = 3
 ROUTINE_WINDOW_US: Final[Micros] = 3 * SECOND
 
 _RESERVED_KINDS: Final = (turns.START, turns.RECORD, turns.WAKE, turns.DISK, turns.TIMER, turns.REQUEST, SEND, ROLE)
+# Maps the router's `MessageRecord.reason` to the trace's `LostMessage.why`.
 _LOSS_CAUSES: Final = {"partition": "cut", "loss": "loss", "down": "down", "manual": "dropped"}
 
 
 class TraceBuilder:
-    """Appends one step per event to `trace`. `times` has the time of each step since `zero_us`."""
+    """Appends one step per event to `trace`.
+
+    `zero_us` is the time at which the lab opened, on the host's monotonic clock. `times[step]` is the time of a step,
+    measured from `zero_us`.
+    """
 
     def __init__(self, nodes: Sequence[NodeId], zero_us: Micros) -> None:
         self.protocols = ObservedProtocols()
@@ -148,7 +158,11 @@ class TraceBuilder:
         return name
 
     def _is_routine(self, record: MessageRecord) -> bool:
-        """Count a new message, and return whether it is frequent between nodes, or involves a client or service."""
+        """Count a new message, and return whether it is routine.
+
+        It is routine if it involves a client or service, or if its type is frequent between nodes. A message that an
+        operator has acted on never is.
+        """
         if record.is_manual:
             return False
         if not (record.sender in self._nodes and record.dest in self._nodes):
@@ -192,7 +206,7 @@ class TraceBuilder:
         self.trace.add(ExternalEvent(step, replace(event, at_us=at_us), previous))
 
     def _add_process_change(self, event: ProcessChanged) -> None:
-        """Add a start, crash, pause or resumption. A freeze or a step also pauses processes, which is not drawn."""
+        """Add a start, crash, pause or resumption. Skip a pause that no pause fault caused, such as a freeze."""
         previous = self._processes.get(event.node, "")
         if event.state in ("starting", previous):
             return

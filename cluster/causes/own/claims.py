@@ -1,4 +1,7 @@
-"""The claims about user-supplied nodes. They state what the router observed, and say so where a cause is inferred."""
+"""The claims about user-supplied nodes. They state what the router observed, and say so where a cause is inferred.
+
+A claim is one checkable line of a `why` answer (see `cluster.causes.claims`).
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,13 @@ class RawSummary(MessageSummary, frozen=True, omit_defaults=True):
 
 
 class Origin(Input, frozen=True):
-    """The reason why a message was sent, if that is not a traced input.
+    """Why `sender` sent a message. The trace records sending as a turn of its own, and this is that turn's input.
 
     Attributes:
-        kind: "edit", or a `MessageRecord.cause_kind`.
-        cause: The id of the message that it names as its cause, or 0.
+        message: The id of the message that was sent.
+        kind: "edit" if an operator changed the body. Otherwise the router's `MessageRecord.cause_kind`, such as
+            "request" (the message is a response) or "timer".
+        cause: The id of the message that caused this one, or 0.
     """
 
     message: int

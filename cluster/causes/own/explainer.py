@@ -33,6 +33,7 @@ SUMMARY_CHARS_MAX: Final = 120
 STDERR_LINES_MAX: Final = 20_000  # per node
 _STDERR_LINES_SHOWN: Final = 20
 _LEADER_BURST_US: Final[Micros] = 100 * MS  # the time in which a new leader sends to all of its peers
+# The values of `MessageRecord.cause_kind` for which the cause is a message that the sender had received.
 _CAUSED_BY_INPUT: Final = ("request", "input")
 _at_us = attrgetter("at_us")
 
@@ -71,6 +72,8 @@ def _becomes_leader(turn: Turn, pattern: Pattern) -> bool:
 
 
 class ObservedExplainer(Explainer):
+    """The `Explainer` for user-supplied nodes, which are *observed* from outside: by their messages and stderr."""
+
     events = (EventType("leader", "a node starts to act as leader", _becomes_leader),)
     fields = {"role": "follower", "term": 0}  # noqa: RUF012 - declared as a ClassVar in `Explainer`
     parts = ("stderr",)

@@ -1,5 +1,8 @@
 """`ObservedRun`: gives the debugger a live or recorded lab of user-supplied nodes.
 
+The nodes are *observed* from outside, through the router. A *step* is one numbered event of the trace, and *machine
+time* is the host's monotonic clock.
+
 Invariants:
 - Steps are in time order, although the router reports messages later than the supervisor reports faults.
 - Memory is bounded: while the lab runs, the older half of a full trace is discarded. Steps keep their numbers.
@@ -38,15 +41,19 @@ STEPS_MAX: Final = 100_000  # two per message
 BROADCAST_SPAN_US: Final[Micros] = 5 * MS
 # The router reports its message log more often than this.
 _LOG_INTERVAL_US: Final[Micros] = 100 * MS
-_LAST: Final = 1 << 62
+_LAST: Final = 1 << 62  # used as the message ID in an `_Order`, to sort an event after all messages with the same time
 
-# (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages of one router iteration.
+# The sort key of a queued entry: (time, message ID, 0 for sending or 1 for a later state). The ID orders the messages
+# of one router iteration.
 _Order = tuple[Micros, int, int]
+# A queued entry: the sending of one or more messages (a list), a later state of one message, or a lab event.
 _Entry = list[MessageRecord] | MessageRecord | LabEvent
 
 
 class ObservedRun:
-    """A run as a `DebuggableRun`. Queue events with `add_event`; `settle` orders them and appends them to `trace`.
+    """A `DebuggableRun` for user-supplied nodes.
+
+    Queue events with `add_event`. `settle` then orders them by time and appends them to `trace`.
 
     Attributes:
         over: Whether the lab has ended. The trace of an ended lab is never trimmed.

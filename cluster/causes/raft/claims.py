@@ -54,7 +54,13 @@ class VoteCast(msgspec.Struct, frozen=True):
 
 
 class RaftEffects(Effects, frozen=True):
-    """The changes that one input caused and that other nodes can notice. None means unchanged."""
+    """The changes that one input caused and that other nodes can notice. None means unchanged.
+
+    Attributes:
+        follows: The leader that the node began to follow.
+        truncated: The first and last index of the entries that the node removed from its log.
+        commit: The new commit index.
+    """
 
     role: RoleChange | None = None
     follows: NodeId | None = None

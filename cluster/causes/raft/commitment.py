@@ -224,7 +224,10 @@ def _replication(trace: RunTrace, index: int, entry: HeldEntry, until: int) -> I
 
 
 def _is_new(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
-    """Check that the node did not hold the same entry before, with a term that the trace did not show."""
+    """Check whether the node certainly obtained the entry in the turn `entry.got`, and did not already hold it.
+
+    If the trace lacks the term of this entry or of the one that it replaced, the two may be the same entry.
+    """
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
     previous = next(
@@ -291,7 +294,7 @@ def _acceptance(trace: RunTrace, turn: Turn, index: int, term: int, until: int) 
 
 
 def _refusal(trace: RunTrace, turn: Turn, index: int, term: int) -> Claim:
-    """Describe an AppendEntries that did not give the follower the entry, with the reason if the trace shows one."""
+    """Return the claim for an AppendEntries that did not give the follower the entry, with any `_rejection` reason."""
     rejection = _rejection(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
     if rejection is None:
         return claim_of_turn(trace, turn)

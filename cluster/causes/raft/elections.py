@@ -45,7 +45,11 @@ def why_role_changed(trace: RunTrace, turn: Turn) -> Causes | None:
 
 
 def find_raft_decision(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
-    """Find the turn behind a leadership transfer, or behind a vote or acknowledgement that waited for a disk write."""
+    """Find the turn that decided to send `sent`, which left the node in the turn `sender`.
+
+    The two can differ for a TimeoutNow (leadership transfer), and for a vote request, vote or acknowledgement that
+    waited for a disk write. Return None for any other message.
+    """
     if isinstance(sent.message, TimeoutNow):
         return _transfer_command(trace, sent, sender) or sender
     if sender.input_kind != DISK:
@@ -60,7 +64,10 @@ def find_raft_decision(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn
 
 
 def _transfer_command(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
-    """Find the command behind a TimeoutNow. There is none if the leader hands over because it left the cluster."""
+    """Find the turn that handled the `transfer` command for which a leader sent this TimeoutNow.
+
+    Return None if there is none, as when the leader hands over because it left the cluster.
+    """
     if sender.change("role") is not None:
         return None
     for turn in (sender, *trace.turns_before(sender)):
@@ -87,7 +94,10 @@ def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
 
 
 def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre: bool) -> list[Claim]:
-    """List the votes received between `began` and the deciding vote, newest first, with duplicates marked."""
+    """List the votes (with `pre`, the pre-votes) granted before the deciding one, newest first, marking duplicates.
+
+    `began` is the turn that started the election, and `won` the turn that received the deciding vote.
+    """
     if not isinstance(began, Turn):
         return []
     votes: list[Claim] = []

@@ -20,7 +20,11 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 def why_raft_violation(trace: RunTrace, violation: ViolationSubject, nodes: Sequence[NodeId]) -> list[Claim] | None:
-    """List the client requests and node states behind a violation. Return None if the step itself explains it."""
+    """List the client requests and node states that explain a violation.
+
+    Return None if the checker cites evidence records and a node handled an input at the violation's step. The caller
+    then lists the causes of that step instead.
+    """
     step = violation.step
     if violation.cited_nodes is not None:
         return None if trace.turns_at(step) else describe_nodes(trace, violation.cited_nodes or nodes, step)

@@ -1,6 +1,6 @@
 """Answers the debugger's `why rejected`: which rule made a node reject a vote request, and why the rule applied.
 
-For example, if the node had already voted, the answer includes the input on which it cast that earlier vote.
+For example, if the node had already voted, the answer includes the message or timer that caused the earlier vote.
 """
 
 from __future__ import annotations
@@ -16,7 +16,8 @@ from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
 
-# The field of `turns.FIELDS` that each rejecting rule reads.
+# Maps each rule for rejecting a vote to the traced node field that the rule tests. The answer cites the last change of
+# that field.
 RULES: Final[dict[VoteRule, str]] = {
     VoteRule.LOG_BEHIND: "last_index",
     VoteRule.ALREADY_VOTED: "vote",

@@ -67,6 +67,7 @@ BLANK = r"\s,\u00ad\u200b-\u200f\u2060\ufeff"
 INVISIBLE_CHARS = re.compile(
     "[\x7f-\xa0\xad\u034f\u061c\u1680\u180e\u2000-\u200b\u200e\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]"
 )
+# One character of a keyword, number or symbol.
 _WORD = rf"""[^{BLANK};"()\[\]{{}}\\]"""
 # One token with its leading whitespace. Possessive quantifiers prevent backtracking.
 _TOKEN = re.compile(
@@ -81,12 +82,15 @@ _TOKEN = re.compile(
     )""",
     re.VERBOSE | re.DOTALL,
 )
-# A vector of short integers, keywords and nil, nested up to `_PLAIN_DEPTH` levels: a transaction, or the read of a set.
+# A *plain* vector has only short integers, keywords and nil, nested up to `_PLAIN_DEPTH` levels. Transactions and the
+# reads of a set have this form.
 _PLAIN_DEPTH = 3
 _PLAIN_ATOM = r"(?:-?[0-9]{1,18}+|:[a-z][a-z0-9-]*+|nil)(?=[ ,\[\]])|[ ,]"
 _PLAIN_VECTOR = re.compile(rf"\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM}|\[(?:{_PLAIN_ATOM})*+\])*+\])*+\]")
 _VECTOR_TOKEN = re.compile(rf"[ \t]*+(?P<vector>{_PLAIN_VECTOR.pattern})")
 # Most records are flat maps with keyword keys. Matching one as a whole is five times faster than tokenizing it.
+# `_FLAT` matches such a map, `_PAIR` one key with its value, and `_SIMPLE` a value: an atom, a string without escapes,
+# or a vector that is plain or holds only atoms.
 _SIMPLE = rf"""(?:"[^"\\]*+"|{_PLAIN_VECTOR.pattern}|\[[^\[\]{{}}()\#";\\]*+\]|(?![\#:]){_WORD}++|:{_WORD}++)"""
 _PAIR = re.compile(rf"""(:{_WORD}++)[{BLANK}]++({_SIMPLE})""")
 _FLAT = re.compile(rf"""[{BLANK}]*+(\{{(?:[{BLANK}]*+:{_WORD}++[{BLANK}]++{_SIMPLE})++[{BLANK}]*+\}})""")
@@ -248,7 +252,7 @@ def _parse_keyword(word: str) -> Keyword:
 
 
 def _handle_token(stack: list[_OpenBracket], kind: str, token: str, line: int) -> list[Any]:
-    """Process one token. Return a list of the top-level value that it completes, if any."""
+    """Process one token. Return `[value]` if it completes a top-level value, or else `[]`."""
     if kind in ("open", "tag", "discard"):
         if len(stack) >= DEPTH_MAX:
             raise EdnError(line, f"value is nested deeper than {DEPTH_MAX} levels")

@@ -43,7 +43,9 @@ _COLUMNS = (
 )
 # The logger name, and an optional bracketed time, before the message.
 LOGGER = re.compile(rf"\bjepsen\.(?:util|print)(?:[{BLANK}]+-|:)?[{BLANK}]+(?:\[[\d{BLANK}]*\][{BLANK}]*)?")
+# A line from one of these loggers that contains a keyword. It identifies the text as a Jepsen log.
 _LOGGED = re.compile(rf"""^(?>[^"\n]*?\bjepsen\.(?:util|print)\b)[^"\n]*[{BLANK}]:\w""", re.MULTILINE)
+# The columns of one operation, as the groups `process`, `kind`, `f` and `rest` (the value and the error).
 OPERATION = re.compile(rf"[{BLANK}]*{_COLUMNS}", re.IGNORECASE)
 # A type directly followed by an operation name. This occurs in columns but not in maps (`:type :ok, :f :read`).
 _OPERATION_OF_UNKNOWN_LOGGER = re.compile(
@@ -95,6 +97,7 @@ def _numbered_lines(text: str) -> Iterator[tuple[int, str]]:
         number = number + 1
 
 
+# One operation line: (process, match of `OPERATION`, line number).
 Columns = tuple[str, re.Match[str], int]
 
 

@@ -34,9 +34,12 @@ from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
 FIELDS = frozenset(("type", "process", "f", "value", "key", "index", "time", "node", "error"))
 READS = ("read", "get")
-# They mark a final read. Register histories have no use for them, so they also count as unknown fields.
+# The fields that mark a final read (see `cluster.check.workloads.final_reads`). Register histories do not use them, so
+# they are also counted as unknown fields.
 FINAL_FIELDS = ("final", "final?")
-# Parts of the released `passed_over` keys in the JSON report. The text report has its own wording.
+# An unknown field is counted in `SkipReasons` as this prefix plus its name. The suffix is added if it looks like a
+# misnamed `time`. Do not reword them: they are keys of `passed_over` in the JSON report. The text report has its own
+# wording.
 UNKNOWN_FIELD_PREFIX = "fields called "
 LINE_ORDER_SUFFIX = ", so that the lines' order counts"
 _OMIT_TIME_HINT = "; if the lines are already in order, omit `time`"

@@ -30,7 +30,7 @@ from cluster.telemetry.events import (
     ProcessChanged,
 )
 
-MARKS_MAX = 16_384
+MARKS_MAX = 16_384  # the most applied indexes, from `DigestReported` events, whose term is remembered
 
 
 class CommitDurability(Monitor):

@@ -1,6 +1,7 @@
 """Checks that live nodes are marked up: a new generation or heartbeat of a suspected node must clear the suspicion.
 
-Together with convergence, this means that every node sees a restarted or reconnected node as up again.
+A node's *generation* increases each time it restarts. Together with `gossip_convergence`, this check shows that every
+node sees a restarted or reconnected node as up again.
 """
 
 from __future__ import annotations
@@ -17,7 +18,10 @@ from cluster.telemetry.violations import ViolationDetail
 
 
 class LiveNodesMarkedUp(Monitor):
-    """Compares consecutive samples. `checked` counts the suspected nodes whose generation or heartbeat advanced."""
+    """Compares each node's consecutive reports of its gossip state (`GossipSample`).
+
+    `checked` counts the suspected nodes whose generation or heartbeat advanced.
+    """
 
     name = MARKED_UP
 
@@ -30,7 +34,7 @@ class LiveNodesMarkedUp(Monitor):
         return {GossipSample: self._on_sample, SuspicionChanged: self._on_verdict}
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
-        """Skip the next comparison, because a verdict may have been lost."""
+        """Skip the next comparison, because a `SuspicionChanged` event may have been lost."""
         self._previous.pop(lost.node, None)
 
     def _on_verdict(self, verdict: SuspicionChanged) -> None:

@@ -16,7 +16,7 @@ from cluster.telemetry.violations import ViolationDetail
 
 KEYS_MAX = 256  # the newest keys; clients rotate their hot keys
 VALUES_MAX = 256  # per key
-OPEN_MAX = 4_096
+OPEN_MAX = 4_096  # the most pending operations that are tracked, across all clients
 
 
 class _Write:

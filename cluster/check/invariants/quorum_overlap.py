@@ -52,14 +52,22 @@ class QuorumOverlap(Monitor):
 
 
 def quorums_intersect(first: Membership, second: Membership) -> bool:
-    """Return whether all quorums of `first` and `second` intersect. For a joint configuration, one half is enough."""
+    """Return whether every quorum of `first` shares a node with every quorum of `second`.
+
+    A quorum of a joint configuration has a majority of both the old and the new voters, so it is sufficient that one
+    of these two voter sets guarantees the overlap.
+    """
     return any(
         _must_majorities_meet(set(half), set(second_half)) for half in first.halves for second_half in second.halves
     )
 
 
 def _must_majorities_meet(first: Collection[NodeId], second: Collection[NodeId]) -> bool:
-    """Return whether two majorities must intersect: together they need more shared nodes than exist."""
+    """Return whether every majority of `first` shares a node with every majority of `second`.
+
+    Each majority needs some minimum number of the nodes that are in both sets. The majorities must overlap if the two
+    minimums add up to more than the number of such nodes.
+    """
     common = len([node for node in first if node in second])
     wanted = sum(max(0, len(half) // 2 + 1 - (len(half) - common)) for half in (first, second))
     return wanted > common

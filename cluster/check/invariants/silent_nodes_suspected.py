@@ -31,10 +31,11 @@ _SHORT_ROUNDS = 3
 
 @lru_cache(maxsize=64)
 def suspicion_bound_us(settings: DetectorSettings) -> Micros:
-    """Return the longest silence that a correct detector with these settings can tolerate, whatever it has learned.
+    """Return the longest silence that a correct detector with these settings can tolerate before it suspects a peer.
 
-    The arrival window holds only intervals between 0 and its outlier cutoff. Their mean is therefore at most the
-    cutoff, and their standard deviation at most half of it. Convictions may also be suspended after a local pause.
+    The bound holds for any history of heartbeats. The heartbeat intervals that the detector keeps are between 0 and an
+    outlier cutoff, so their mean is at most the cutoff and their standard deviation at most half of it. The bound also
+    includes the time for which an observer suspects no peer after it was paused itself (a local pause).
     """
     cutoff_us = MAX_INTERVAL_FACTOR * settings.first_estimate_us
     # Below a threshold of about 0.3, the smaller deviation gives the longer limit.
@@ -72,7 +73,7 @@ class SilentNodesSuspected(Monitor):
         return {GossipSample: self._on_sample, ClockGap: self._restart_measurement, TuningChanged: self._on_tuning}
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
-        """Restart the measurement, because a `ClockGap` may have been lost."""
+        """Restart the measurement, because the report of a local pause (`ClockGap`) may have been lost."""
         self._restart_measurement(lost)
 
     def _restart_measurement(self, event: ClockGap | TelemetryLost) -> None:

@@ -20,7 +20,9 @@ class Model(NamedTuple):
 
     Attributes:
         last_cycle: The last entry of `CYCLES` that the model prohibits.
-        order: The additional order that transactions must respect: `process`, `realtime` or "".
+        order: The additional order that transactions must respect, or "" for none. With "process", each client's
+            transactions take effect in the order in which it ran them. With "realtime", a transaction takes effect
+            after all those that completed before it began.
     """
 
     last_cycle: str

@@ -16,7 +16,8 @@ from cluster.check.workloads.history import NEVER, Operation
 from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import malformed_value
 
-WIDTH_MAX = 1_000_000  # bits in the set of possible sums
+# The widest range of sums for which `SubsetSums` builds its bitset, in multiples of the deltas' GCD.
+WIDTH_MAX = 1_000_000
 
 
 class SubsetSums:
@@ -63,6 +64,7 @@ def check_grow_only_counter(operations: Sequence[Operation]) -> Result:
 
 
 def check_counter(operations: Sequence[Operation]) -> Result:
+    """Check a counter whose adds may be positive or negative."""
     adds = [operation for operation in operations if operation.f == "add"]
     final = select_final_reads([operation for operation in operations if operation.f == "read"], adds)
     reads_start = final.reads[0].invoked_at if final.reads else NEVER

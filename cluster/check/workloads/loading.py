@@ -15,7 +15,7 @@ from cluster.check.workloads.history import History, Operation, Outcome
 from cluster.check.workloads.registry import WORKLOADS
 from cluster.check.workloads.values import is_array
 
-_PEEKED_MAX = 20_000  # entries
+_PEEKED_MAX = 20_000  # the most entries that `peek_is_workload` examines
 _READ = "read"  # the only operation name that registers share with other workloads
 _FUNCTIONS = {f for workload in WORKLOADS.values() for f in workload.functions}
 _OUTCOMES: Final[dict[str, Outcome]] = {"ok": "ok", "fail": "fail", "info": "info"}
@@ -23,7 +23,11 @@ _SCALARS = frozenset((int, str, float, bool, type(None)))
 
 
 def peek_is_workload(entries: Iterator[HistoryEntry]) -> tuple[bool, Iterator[HistoryEntry]]:
-    """Return whether the first operation other than a read belongs to one of `WORKLOADS`, and all the entries."""
+    """Detect whether a history belongs to one of `WORKLOADS` (sets, counters, etc.) rather than to registers.
+
+    The first operation other than a read decides. Return the result and an iterator over all entries, including the
+    consumed ones. Use that iterator in place of `entries`.
+    """
     peeked = []
     for entry in islice(entries, _PEEKED_MAX):
         peeked.append(entry)
