@@ -3,6 +3,9 @@
 The runner is the process that orchestrates a run (`scenarios.run`). The other end is `scenarios.kit.process`. A
 failpoint is a named place in a process's code at which a fault can be injected, and a hit is one pass through it.
 
+In a message from a process, `name` is the sender's name. In any message, `step` is the index of a fault in the run
+(`scenarios.faults.log.FaultStep`).
+
 Invariant: a process that loses its connection to the runner writes no more records and exits.
 """
 

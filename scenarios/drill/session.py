@@ -1,7 +1,12 @@
 """`DrillSession`: runs an on-call drill batch by batch, and is the object through which user interfaces control it.
 
-A batch is one run of the service's workload. The session has three collaborators: a `Driver` runs the service, a
-`Console` performs the trainee's actions and a `Journal` records what happened. `factory.create_session` assembles them.
+A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
+scoring clock is the drill's elapsed time, excluding pauses.
+
+`scenarios.drill.factory.create_session` assembles the session's three collaborators:
+- A `Driver` runs the service.
+- A `Console` performs the trainee's actions.
+- A `Journal` records what happened.
 """
 
 from __future__ import annotations
@@ -252,7 +257,10 @@ class DrillSession:
 
     @property
     def pins(self) -> dict[str, str]:
-        """The pinned lines (`4:ledger/payd:12`) with their text, and the pinned files with "", oldest first."""
+        """The log lines and files that the trainee has marked as evidence, oldest first.
+
+        A line's id (`4:ledger/payd:12`) maps to its text, and a file's name maps to "".
+        """
         return {target: record.result for target, record in current_pins(self.actions).items()}
 
     @property
@@ -268,7 +276,7 @@ class DrillSession:
 
     @property
     def detail_question(self) -> str:
-        """The question that completes the diagnosis; empty if this drill asks none."""
+        """The follow-up question to the root cause, such as which node or key was affected; "" if there is none."""
         return self._rubric.detail_question
 
     @property
@@ -325,7 +333,7 @@ class DrillSession:
 
     @property
     def changes(self) -> tuple[Change, ...]:
-        """The changes made so far by the trainee and by releases."""
+        """The changes to the service so far, by the trainee and by releases (simulated deployments by other teams)."""
         journal = self._journal
         running = None
         if journal.running and journal.batch_began_s:

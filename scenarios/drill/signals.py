@@ -1,5 +1,8 @@
 """Measures a batch's service-level metrics from its records: traffic, errors, p99 latency and the business metric.
 
+A batch is one run of the service's workload in a drill, and a `Signal` is one metric of one batch. The business metric
+is the incident-specific number that the service's owners watch (`[drill.service.metric]` in the incident spec).
+
 Invariant: every value comes from the records. A service without client histories has no traffic, errors or latency.
 """
 

@@ -1,4 +1,7 @@
-"""The response times that earn full points under scoring rules 2."""
+"""The response times that earn a trainee full points under version 2 of the drill scoring rules.
+
+Times are measured on the scoring clock: the drill's elapsed time, excluding pauses.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ import msgspec
 
 from scenarios.drill.log import DrillLog
 
-# At level 2 and time scale 1. An incident's own ack or recovery target applies if it is longer.
+# The targets at difficulty level 2 and time scale 1. An incident's own ack or recovery target applies if it is longer.
 ACK_S = 30.0
 SEVERITY_S = 120.0
 UPDATE_INTERVAL_S = 180.0
@@ -17,8 +20,11 @@ class Targets(msgspec.Struct, frozen=True):
     """Target times in seconds on the scoring clock, counted from the first page.
 
     Attributes:
+        ack_s: The time to acknowledge the page.
+        severity_s: The time to set the incident's severity.
         update_interval_s: The longest time without a status update, from the page until recovery.
-        recovery_s: The time to investigate and mitigate. Batches that start later count towards the impact.
+        recovery_s: The time to investigate and mitigate. Batches (runs of the service's workload) that start later
+            count towards the impact.
     """
 
     ack_s: float
@@ -28,7 +34,7 @@ class Targets(msgspec.Struct, frozen=True):
 
 
 def target_times(log: DrillLog) -> Targets:
-    """Return the targets of a drill, adjusted for its level and time scale."""
+    """Return the targets of a drill, adjusted for its difficulty level and time scale."""
     multiplier = log.target_multiplier
     return Targets(
         ack_s=max(ACK_S, log.rubric.ack_target_s) * multiplier,

@@ -1,4 +1,8 @@
-"""The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session."""
+"""The text prompt of a drill (`drill --lines`): answers the trainee's queries and passes actions to the session.
+
+A query, such as `metrics` or `find`, only displays information. An action, such as `pin`, is recorded in the drill's
+log. A batch is one run of the service's workload.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from scenarios.drill.session import DrillSession
 from scenarios.drill.trends import BatchState, ObservedBatch
 from scenarios.spec.model import IncidentSpec
 
-# The suggestion that follows an action, unless the trainee has already taken the suggested action.
+# Action -> (the next action to suggest, the suggestion's text). An action that was already taken is not suggested.
 _NEXT_STEPS: dict[str, tuple[Verb, str]] = {
     Verb.ACKNOWLEDGE: (Verb.SEVERITY, "Next, set the severity: `severity` lists the levels."),
     Verb.SEVERITY: (Verb.UPDATE, "Next, post a status update with `update TEXT`, and repeat it every few minutes."),

@@ -1,5 +1,7 @@
 """Compares the metrics of a drill's batches with the baseline, for the console and the text prompt.
 
+A batch is one run of the service's workload. A signal is one service-level metric of a batch, such as its p99 latency.
+
 The baseline consists of the clean batches before the first one with customer impact. A deviation from it may be the
 cause, a symptom or noise; this module does not distinguish them.
 """

@@ -1,5 +1,10 @@
 """Computes a batch's `GroundTruth` from a finished run and the `[drill]` tables of its spec.
 
+A batch is one run of the service's workload in a drill. Its ground truth includes:
+- Evidence: the log lines that show the root cause or the impact.
+- Details: the correct answers to the follow-up question in `[drill.detail]`, such as the affected node or key.
+- Impact: the customer impact in business units, such as orders charged twice.
+
 Invariant: evidence and the records behind a detail are lines that the trainee can see.
 """
 
@@ -26,7 +31,7 @@ LineId = tuple[str, int]  # a log file such as "ledger/payd", and a line number
 
 
 def find_ground_truth(spec: IncidentSpec, outcome: Outcome) -> GroundTruth:
-    """Return the facts of a finished run. A run that failed, or whose records are damaged, has none.
+    """Return the ground truth of a finished run. It is empty if the run failed or its records are damaged.
 
     This reads all of the run's records, so call it in a thread.
     """

@@ -34,7 +34,10 @@ class ClockFaults:
         self._unconfirmed: dict[str, list[tuple[float, FaultStep, bool]]] = {}
 
     def execute(self, command: Command, create_step: Callable[..., FaultStep], skewable: Container[str]) -> str:
-        """Execute and describe a manual `skew`; return "" for other commands. Raise `UsageError` for a bad target."""
+        """Execute and describe a manual `skew`; return "" for other commands.
+
+        `skewable` names the processes whose clocks can be skewed. Raise `UsageError` for any other target.
+        """
         if not isinstance(command, Skew):
             return ""
         for name in command.targets:

@@ -109,7 +109,11 @@ class LinkFaults:
 
 
 def selector_values(fault: Fault) -> tuple[str, ...]:
-    """Return the `where` values that select a response fault's requests; ("",) selects any request."""
+    """Return the request field values for which a fault drops or holds the response.
+
+    For `where = { order = ["o1", "o2"] }` in the spec, the result is ("o1", "o2"). Without `where`, it is ("",), which
+    selects any request.
+    """
     return next(iter(fault.where.values()), ("",))
 
 

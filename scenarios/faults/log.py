@@ -1,7 +1,7 @@
 """Defines `FaultStep`, and writes `faults.jsonl`, the log of the faults that took effect in an incident run.
 
 A step is one fault of an incident run, from the spec or from the user. Each line of the log has one of these phases:
-- "chosen": the user approved the step in a manual run.
+- "chosen": the user approved the step in a manual run, which prompts before each fault of the spec.
 - "landed": all targets have confirmed that the step is in effect.
 - "hit": a repeating step occurred once more.
 - "ended": all targets have confirmed that the step is no longer in effect.
@@ -38,7 +38,11 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
     Attributes:
         index: The fault's position in the spec; negative for a manual fault.
         trigger: The trigger, or None for a fault that starts at the time `at_ms` or on the user's command.
+        at_ms: The start time, counted from the start of the workload; None if the step is not timed.
+        after_ms: The delay between the triggering trace event and the fault.
         duration_ms: The duration, or None if the fault is never undone.
+        delay_ms, jitter_ms: The latency and jitter that a latency fault adds to its links.
+        skew_ms: The wall clock offset of a skew fault.
     """
 
     index: int
@@ -67,7 +71,10 @@ class FaultStep(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def undone_after_ms(self) -> float | None:
-        """The time until the step is undone, or None. A response fault's `duration_ms` is a response delay instead."""
+        """The time until the step is undone, or None.
+
+        It is None for a fault that drops or holds RPC responses, whose `duration_ms` is the response delay.
+        """
         return None if self.fault.do in RESPONSE_FAULTS else self.duration_ms
 
 

@@ -42,12 +42,12 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
     fault_type: FaultType
     target: str
     pairs: frozenset[Pair]
-    for_us: int
+    for_us: int  # the duration, or 0 for no time limit
     delay_us: int = 0
     jitter_us: int = 0
-    chance: float = 0.0
-    hits: int = 1  # response faults: how many responses
-    where: dict[str, tuple[str, ...]] = {}  # response faults: which requests
+    chance: float = 0.0  # the probability that a message is lost, from 0 to 1
+    hits: int = 1  # how many RPC responses to drop or hold
+    where: dict[str, tuple[str, ...]] = {}  # request field -> the values whose responses are dropped or held
 
 
 class ManualLinkFaults:

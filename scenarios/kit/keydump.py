@@ -1,6 +1,7 @@
 """An observer process that dumps the run's Redis keys to its ledger for the oracle to check, and then deletes them.
 
 It writes one `key` record (`key`, `value`, `left_ms`) per key, followed by a `dumped` record with the count.
+`left_ms` is the key's remaining TTL, or -1 if it never expires.
 
 Invariants:
 - It queries Redis directly, never the application. Expiry is read with PTTL, not inferred.

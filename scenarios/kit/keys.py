@@ -39,6 +39,7 @@ def _hash_of_fields(*fields: str) -> Rule:
     return rule
 
 
+# Rule name -> rule. "per_attempt" and "per_payment" generate random UUIDs; the later rules hash fields of the intent.
 RULES: dict[str, Rule] = {
     "none": _no_key,
     "per_attempt": _per_attempt,

@@ -12,7 +12,7 @@ from typing import Protocol
 
 import msgspec
 
-USERS_MAX = 10_000
+USERS_MAX = 10_000  # once a limiter tracks this many users, it drops those whose windows have expired
 
 
 class Limiter(Protocol):

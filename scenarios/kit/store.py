@@ -2,6 +2,8 @@
 
 An unacknowledged write may have reached any replica, so retry it with the same timestamp. That is idempotent, whereas
 a new timestamp would overwrite what other clients have written since.
+
+The ring is the map of keys to the nodes that store them. A ring request fetches it from a node.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import MS
 from scenarios.kit.process import Process
 
-RING_TIMEOUT_US = 500 * MS
+RING_TIMEOUT_US = 500 * MS  # the timeout of each ring request in `primary_replica`
 _BACKOFF_MIN_S = 0.05
 _BACKOFF_MAX_S = 0.2
 
@@ -59,6 +61,7 @@ class RingStoreClient:
         Args:
             values: The new value of each column; None deletes the column.
             level: A consistency level from `cluster.core.ringstore.consistency`.
+            stamp: The write timestamp, usually from `next_timestamp`.
             read_timestamps: For each column, the timestamp of the cell that was read before this write.
         """
         write = Write(key, dict(values), level, stamp, dict(read_timestamps or {}))

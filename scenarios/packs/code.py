@@ -70,7 +70,10 @@ def import_pack_module(directory: Path, name: str) -> ModuleType:
 
 
 class _Function:
-    """A function that a module of a pack must define, under one of `names` and with these `parameters`."""
+    """A function that a module of a pack must define, under one of `names` and with these `parameters`.
+
+    `prefix` is "def" or "async def". The constructor raises `PackCodeError` if the module has no such function.
+    """
 
     def __init__(self, module: ModuleType, names: tuple[str, ...], parameters: tuple[str, ...], prefix: str) -> None:
         self.file = Path(module.__file__ or "")
@@ -116,7 +119,10 @@ def process_module(directory: Path, name: str) -> str:
 
 
 class PackWorkload:
-    """The workload module of a pack. Without one, the workload is empty and there are no metamorphic cases."""
+    """The workload module of a pack. Without one, the workload is empty and there are no metamorphic cases.
+
+    With `check_cases`, the settings of each metamorphic case (`scenarios.metamorphic`) are validated against `spec`.
+    """
 
     def __init__(self, directory: Path, spec: IncidentSpec | None, *, check_cases: bool = True) -> None:
         self.METAMORPHIC: tuple[MetamorphicCase, ...] = ()

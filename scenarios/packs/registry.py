@@ -21,7 +21,8 @@ class Registry:
     """The packs that the user has allowed.
 
     Attributes:
-        search_path: Returns the configured directories. It is a function, so that other commands do not read them.
+        search_path: Returns the configured directories. It is a function, so that the configuration is read only
+            by commands that look for packs.
         named: The directory of each incident that was named by its path, by slug.
     """
 

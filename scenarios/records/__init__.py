@@ -1,6 +1,7 @@
 """Reads the files that an incident run recorded: ledgers, client histories, traces and the fault log.
 
-This is the API for an incident's `oracle.py`, which may read nothing else. `reader` describes the files.
+This is the API for an incident's `oracle.py`, which may read nothing else. The files are described in
+`scenarios.records.reader`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from scenarios.records.reader import (
     first_dump_ns,
 )
 
-Violation = Evidence
+Violation = Evidence  # two names for one type: a single violation, with the records that prove it
 
 __all__ = [
     "MANUAL_TRIGGER",

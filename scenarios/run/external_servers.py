@@ -71,7 +71,7 @@ def probe_external_servers(
 
 
 def _servers_needed(backend: Backend) -> int:
-    """Return how many servers must respond: any one of etcd, all of a replicated set, and otherwise a majority."""
+    """Return how many servers must respond: one for etcd, all for Redis with replicas, and otherwise a majority."""
     if backend.kind == "etcd":
         return 1
     return backend.count if backend.replicate else backend.count // 2 + 1
@@ -84,7 +84,10 @@ def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: floa
 
 
 def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
-    """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring."""
+    """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring.
+
+    A manual run stops its processes and its clock while the user decides on each fault (`scenarios.run.freeze`).
+    """
     for name, backend in needed_backends(spec.backends, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(

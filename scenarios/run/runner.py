@@ -51,7 +51,7 @@ from scenarios.watch.request import RunOptions as RunOptions
 from scenarios.watch.server import RunAttachServer
 
 SEED_MAX = 2**32 - 1
-_CHANGED_SUFFIX = "-changed"
+_CHANGED_SUFFIX = "-changed"  # ends the directory name of a run with modified settings, faults or workload
 # The needs of the smallest incident. A server that needs more open files reports that itself.
 _OPEN_FILES_MIN = 64
 _PROCESSES_MIN = 16
@@ -129,7 +129,7 @@ def _with_pack_modules(spec: IncidentSpec, pack: Path) -> IncidentSpec:
 def _compute_and_store_verdict(
     incident: Incident, records_dir: Path, duration_s: float, run_error: str, exits: tuple[UnexpectedExit, ...]
 ) -> Outcome:
-    """Compute and store the verdict. If an operator changed the run, add `-changed` to the name of its directory."""
+    """Compute and store the verdict. If the user changed the run, add `-changed` to the name of its directory."""
     try:
         outcome = compute_verdict(incident, records_dir, duration_s, run_error, exits)
     except RecordsDamaged as damage:  # even the parameters are unreadable, so the directory was removed from outside

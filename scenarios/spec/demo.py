@@ -46,8 +46,8 @@ from scenarios.spec.faults import FaultType
 from scenarios.spec.parts import SpecTable
 from scenarios.spec.view import COMPARISON, View, source_errors
 
-ANSWERS_MAX = 5
-SCALE_MAX = 16
+ANSWERS_MAX = 5  # answers to `question`, including the right one
+SCALE_MAX = 16  # the largest value of `scale`
 PLACEHOLDERS = ("number", "bad")
 TRIGGERS = (
     "begin",

@@ -129,8 +129,11 @@ class DetailQuestion(RecordSelection, frozen=True, kw_only=True):
     Attributes:
         question: What the trainee is asked. It must not reveal the root cause.
         field: With `source`: the field of the selected records whose values are the correct answers.
-        answer: Without `source`: the correct answers are the first subject of each violation, the processes that
-            were paused, killed, stopped or skewed, the links that had a fault, or the release that caused the incident.
+        answer: Without `source`: what the correct answers are.
+            - "subject": The first subject of each violation.
+            - "faulted": The processes that were paused, killed, stopped or skewed.
+            - "link": The links that had a fault.
+            - "release": The release (a setting change that the trainee did not make) that caused the incident.
         rule: Take subjects only from the violations of this oracle rule.
     """
 
@@ -163,7 +166,7 @@ class DrillSpec(SpecTable, frozen=True, kw_only=True):
         alert_rules: The alert rules that are evaluated against a run's records.
         baseline_variant: The variant that runs before the incident. A spec uses "fixed" (stored as "cured") if the
             broken settings cause violations without any fault; the incident then starts with a settings change.
-        served: The measure of useful work. Without it, any batch with no violations is clean, even an idle one.
+        served: The measure of useful work. Without it, any batch with no violations is healthy, even an idle one.
         evidence_logs: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in
             addition to the files that the oracle cites.
         fixing_actions: Actions that fix the incident.

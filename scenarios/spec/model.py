@@ -61,7 +61,7 @@ from scenarios.spec.schema import SchemaCheck
 from scenarios.spec.view import View, Window, view_errors
 
 Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of the fixed variant
-Mechanism = str
+Mechanism = str  # the kind of coordination that fails in an incident
 CUSTOM_FAMILY = "Custom incidents"
 ERRORS_SHOWN_MAX = 100
 BUILTIN_CLUSTER_KINDS = tuple(
@@ -253,7 +253,8 @@ class SpecCheck(msgspec.Struct, frozen=True):
 
     Attributes:
         spec: The spec as written, with invalid values replaced; None if the text is not TOML.
-        spellings: The name that the file uses for each key, by the key's stored path (see `scenarios.spec.aliases`).
+        spellings: The name that the file uses for each key, by the key's released path. That path uses the names of
+            earlier releases, such as `toggle[0].name` for `setting[0].name` (see `scenarios.spec.aliases`).
         line_numbers: The line of each key, by its path in the file.
     """
 

@@ -33,5 +33,5 @@ def without_invalid_numbers(value: Any) -> Any:
 
 
 def _is_unlimited_argument(key: str, value: float) -> bool:
-    """Process arguments are interpreted by the incident's own code, for which `inf` may mean "no limit"."""
+    """Return whether this is an infinite process argument, which the incident's own code may read as "no limit"."""
     return key.startswith("proc[") and ".args." in key and math.isinf(value)

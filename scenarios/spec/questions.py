@@ -18,8 +18,8 @@ from scenarios.spec.diagnoses import split_reason
 if TYPE_CHECKING:  # the dashboard imports this module before its first frame, and must not load the spec parser
     from scenarios.spec.model import IncidentSpec
 
-HARMFUL_MAX = 2
-CAUSES_MAX = 4
+HARMFUL_MAX = 2  # harmful actions offered as wrong answers to the question about the fix
+CAUSES_MAX = 4  # root causes offered, including the right one
 
 
 class Answer(msgspec.Struct, frozen=True):

@@ -23,11 +23,11 @@ from cluster.check.once import repeats
 from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 
 CRASHED_WORKER = "w1"
-SKU = "sku3"
-UNITS = 5
+SKU = "sku3"  # the product whose units w1 holds when it crashes
+UNITS = 5  # units per product
 EXPIRY_GRACE_NS = 3_000_000_000  # time allowed for the holds of an exited process to expire
-TTL_NS = 2_000_000_000
-LATE_REQUESTS_MIN = 10
+TTL_NS = 2_000_000_000  # the TTL of a hold
+LATE_REQUESTS_MIN = 10  # required requests for `SKU` later than `EXPIRY_GRACE_NS` after the crash
 _HOLD_END_KINDS = ("sold", "released", "lost", "reaped")
 _NEVER = 2**63
 

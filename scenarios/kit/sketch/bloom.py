@@ -21,8 +21,8 @@ from typing import Protocol
 import msgspec
 
 BITS_MAX = 1 << 27
-GROWTH = 2
-TIGHTENING = 0.5
+GROWTH = 2  # in a `ScalableBloom`, each filter's capacity relative to the previous filter's
+TIGHTENING = 0.5  # likewise, each filter's error rate relative to the previous filter's
 
 
 class Shape(msgspec.Struct, frozen=True):

@@ -28,14 +28,14 @@ from cluster.core.errors import FaultlineError
 
 HASH_BITS = 64
 MAGIC = b"HYLL"
-DENSE = 0
+DENSE = 0  # the header's encoding byte for the dense encoding
 HEADER_BYTES = 16
 REGISTER_BITS = 6
 COUNT_STALE = 1 << 63  # marks the header's cached cardinality as invalid, so that readers recompute it
 PRECISION_MIN = 4
 PRECISION_MAX = 16
 REDIS_PRECISION = 14
-SEEDS = 1 << 16
+SEEDS = 1 << 16  # the number of valid hash seeds; the header stores the seed in two bytes
 
 
 class Incompatible(FaultlineError):

@@ -22,8 +22,8 @@ WRITERS = ("w1", "w2")
 PAUSED_NODES = ("db3", "db5")
 CRASHED_NODE = "db6"
 SURVIVORS = ("db1", "db2", "db3", "db4", "db5")
-MIN_PAUSE_MS = 1_300
-DETECTION_DEADLINE_MS = 4_000
+MIN_PAUSE_MS = 1_300  # each of `PAUSED_NODES` must be paused for at least this long
+DETECTION_DEADLINE_MS = 4_000  # time allowed from the crash until every survivor has marked the node down
 MIN_WRITES_DURING_PAUSE = 20  # writes that must be sent to each node during its pause
 
 

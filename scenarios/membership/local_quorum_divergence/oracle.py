@@ -21,7 +21,7 @@ from scenarios.records import MANUAL_TRIGGER, Evidence, Line, OracleResult, Reco
 WRITERS = ("weu", "wus")
 DATACENTERS = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
 MIN_KEYS_WRITTEN = 140  # of each side's 150 keys
-ALARM_DEADLINE_MS = 4_000
+ALARM_DEADLINE_MS = 4_000  # time allowed from the heal until the fix's inconsistency metric reports a mismatch
 REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the heal or after a write
 
 CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> (timestamp, value)

@@ -22,14 +22,14 @@ PROBER = "prober"
 SEED_NODE = "db1"
 OTHER_NODES = tuple(f"db{number}" for number in range(2, 10))
 MAX_OUTAGE_MS = 10_000  # the longest tolerated outage
-MIN_SEED_DELAY_MS = 23_500
-RESTART_WINDOW_MS = 2_000
-MIN_ROWS = 500
+MIN_SEED_DELAY_MS = 23_500  # the seed node must restart at least this long after power returns
+RESTART_WINDOW_MS = 2_000  # counted from the return of power
+MIN_ROWS = 500  # rows that must be written before the shutdown
 MIN_RESTARTED_NODES = 6  # nodes that must restart within RESTART_WINDOW_MS
 MIN_NO_SEED_EXITS = 6  # required exits of nodes that could not reach a seed
 MIN_SUCCESS_FRACTION = 0.95  # share of a round's probes that must succeed
 RECOVERY_ROUNDS = 4  # consecutive successful rounds, at four rounds per second
-NO_SEEDS_EXIT_STATUS = 1
+NO_SEEDS_EXIT_STATUS = 1  # the exit status of a node that could not reach a seed
 
 
 class ProbeRound(msgspec.Struct):

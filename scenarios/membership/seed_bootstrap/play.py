@@ -18,7 +18,7 @@ from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from scenarios.metamorphic import MetamorphicCase
 
 NODES = 9
-TOKENS = 3
+TOKENS = 3  # ring positions per node; each one delimits a token range
 ROWS = 500
 
 

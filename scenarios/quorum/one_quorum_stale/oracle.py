@@ -21,8 +21,8 @@ SHOP = "shop"
 CUSTOMERS = "visitors"
 COORDINATOR = "db1"
 CRASHED_REPLICA = "db3"  # the replica that is down during the second round of writes
-ISOLATED_WRITES_MIN = 40
-READS_MIN = 60
+ISOLATED_WRITES_MIN = 40  # carts that must be written while the coordinator can reach no other replica
+READS_MIN = 60  # carts that must be requested while the coordinator is paused
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:

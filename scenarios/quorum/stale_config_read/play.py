@@ -15,8 +15,8 @@ from typing import Any
 from scenarios.metamorphic import MetamorphicCase
 
 SERVICES = 50
-IN_RACK_FIVE = 20
-WITH_MIN_VERSION = 10
+IN_RACK_FIVE = 20  # services in the rack of the partitioned member, kv5
+WITH_MIN_VERSION = 10  # how many of those are deployed with a minimum configuration version of 2
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:

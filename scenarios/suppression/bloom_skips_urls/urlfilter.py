@@ -14,7 +14,8 @@ Process args:
     autoscale: "on" uses a scalable Bloom filter, which grows when it is full.
     history: The number of URLs to preload.
 
-Settings: `fpr_monitor`.
+Settings:
+    fpr_monitor: "on" enables the alarm on the false positive rate.
 """
 
 from __future__ import annotations

@@ -21,8 +21,8 @@ from scenarios.records import Evidence, IntentOutcomes, Line, OracleResult, Reco
 
 CLIENT = "batch"
 LOST_RESPONSES = 6
-COLLISIONS_MIN = 25
-RETRIES = 3
+COLLISIONS_MIN = 25  # payments that must reuse another payment's key when `key=user+batch`
+RETRIES = 3  # the client's retry limit per payment (`retries` in `incident.toml`)
 Terms = tuple[str, int, str]  # (user, cents, recipient)
 
 

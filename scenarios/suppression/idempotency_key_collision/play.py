@@ -22,7 +22,7 @@ LOST_RESPONSES = 6
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
-    """Return each user's payments in order. A user's two rent payments differ only in `entity`."""
+    """Return each user's payments in order. A user's two rent payments differ only in `entity`, the apartment."""
     intents = [intent for user in range(1, USERS + 1) for intent in _payments_of(user, rng)]
     numbers = rng.sample(range(1_000, 10_000), len(intents))
     return [{"id": f"i-{number}", **intent} for number, intent in zip(numbers, intents, strict=True)]

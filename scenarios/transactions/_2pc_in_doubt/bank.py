@@ -30,7 +30,7 @@ from scenarios.transactions._2pc_in_doubt.bank_database import BankDatabase, Ent
 
 CONFLICT = 409  # a no vote, or a conflict with an earlier outcome
 BUSY = 423  # the account is locked
-HEURISTIC = "heuristic"
+HEURISTIC = "heuristic"  # recorded as the decider (`by`) when the bank aborts without the coordinator
 Reply = tuple[int, dict[str, Any]]
 
 

@@ -31,8 +31,8 @@ from scenarios.records import Evidence, Line, OracleResult, Records, RunParams
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
 MAX_IN_DOUBT_MS = 2_000
-OPEN_MIN_BY_KILL_POINT = {"one_in_doubt": 1}
-OPEN_MIN = 5
+OPEN_MIN_BY_KILL_POINT = {"one_in_doubt": 1}  # overrides `OPEN_MIN` for these values of the `kill_point` setting
+OPEN_MIN = 5  # transfers that must be open when the coordinator crashes
 _BALANCE_CHANGE_KINDS = ("committed", "stepped")
 
 

@@ -16,9 +16,9 @@ from typing import Any
 
 from scenarios.metamorphic import MetamorphicCase
 
-ACCOUNTS = 10
+ACCOUNTS = 10  # per bank
 ROUNDS = 46  # ten transfers each: five between the banks and five within one bank
-IN_DOUBT = 5
+IN_DOUBT = 5  # cross-bank transfers per round, and the number that the coordinator's crash leaves in doubt
 _CENTS_MAX = 100
 _OVERDRAFT_CENTS = 1_000_000
 _UNKNOWN_ACCOUNT = 99
