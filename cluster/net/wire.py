@@ -39,7 +39,7 @@ _encoder = msgspec.msgpack.Encoder()
 
 
 class Challenge(msgspec.Struct, frozen=True, array_like=True, tag="hi"):
-    """The server's first message. The client must sign `nonce` with the run's secret."""
+    """The server's first message. The client must sign `nonce` with the lab's secret."""
 
     version: int
     nonce: bytes
@@ -72,7 +72,7 @@ class ClientReply(msgspec.Struct, frozen=True, array_like=True, tag="a", gc=Fals
 
 
 class ClientReplies(msgspec.Struct, frozen=True, array_like=True, tag="as", gc=False):
-    """The replies that one step of a node produced for one connection."""
+    """The replies that a node produced for one connection while it handled one batch of inputs."""
 
     replies: tuple[ClientReply, ...]
 
@@ -90,10 +90,10 @@ Handshake = Challenge | Proof | Accepted
 ClientMessage = ClientRequest | ClientReply | ClientReplies
 
 
-PEER: Codec[RaftMessage] = Codec(RaftMessage)
-CLIENT: Codec[ClientMessage] = Codec(ClientMessage)
-REQUEST: Codec[ClientRequest] = Codec(ClientRequest)
-CONTROL: Codec[ControlMessage] = Codec(ControlMessage)
+PEER: Codec[RaftMessage] = Codec(RaftMessage)  # between nodes
+CLIENT: Codec[ClientMessage] = Codec(ClientMessage)  # between a client and a node, in both directions
+REQUEST: Codec[ClientRequest] = Codec(ClientRequest)  # for a node, which accepts only requests from a client
+CONTROL: Codec[ControlMessage] = Codec(ControlMessage)  # on the supervisor's control socket
 HANDSHAKE: Codec[Handshake] = Codec(Handshake)
 _DATAGRAM: msgspec.msgpack.Decoder[GossipDatagram] = msgspec.msgpack.Decoder(GossipDatagram)
 
@@ -134,7 +134,7 @@ def prove(secret: bytes, nonce: bytes, kind: str, name: str, epoch: int) -> Proo
 
 
 def check_proof(secret: bytes, nonce: bytes, proof: Proof) -> None:
-    """Raise `ProtocolError` unless the peer knows the run's secret and uses the same wire version."""
+    """Raise `ProtocolError` unless the peer knows the lab's secret and uses the same wire version."""
     if proof.version != WIRE_VERSION:
         raise ProtocolError(f"peer uses wire version {proof.version}, expected {WIRE_VERSION}")
     if not hmac.compare_digest(proof.mac, _mac(secret, nonce, proof.kind, proof.name, proof.epoch)):
@@ -165,7 +165,7 @@ def encode_datagram(secret: bytes, datagram: GossipDatagram) -> bytes:
 
 
 def decode_datagram(secret: bytes, data: bytes) -> GossipDatagram:
-    """Verify and decode a datagram. Raise `ProtocolError` if it is malformed or not signed with the run's secret."""
+    """Verify and decode a datagram. Raise `ProtocolError` if it is malformed or not signed with the lab's secret."""
     if len(data) > DATAGRAM_BYTES_MAX:
         raise ProtocolError("datagram too large")
     tag = data[:TAG_BYTES]

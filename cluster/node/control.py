@@ -42,12 +42,13 @@ from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
 MessageToNode = SetPlan | SetPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
 QUEUED_EVENTS_MAX: Final = 4_096
-BATCH_MAX: Final = 256
+BATCH_MAX: Final = 256  # events per message to the supervisor
 # The longest time that checker evidence is buffered.
 EVIDENCE_US: Final[Micros] = 20 * MS
 # Above this, the supervisor is not reading. Telemetry then stays in our queue, where it can be counted and replaced.
 BUFFER_BYTES_HIGH: Final = 128 * 1024
 
+# The size limit of one batch of the debugger's trace. It leaves room in the frame for the enclosing message.
 _STEP_REPORTS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
 
 
@@ -142,14 +143,20 @@ class ControlLink(asyncio.Protocol):
             self._transport.write(wire.CONTROL.encode(message))
 
     def send_command_result(self, request: int, rejection: str, is_transient: bool) -> None:
-        """Send the result of a command immediately, after the events that it caused."""
+        """Send the result of a command immediately, after the events that it caused.
+
+        Args:
+            request: The number that the supervisor gave the command.
+            rejection: The reason for rejecting the command, or "" if it was accepted.
+            is_transient: Whether the rejection is temporary, so that a retry may succeed.
+        """
         self.flush()
         self._write(OrderResult(request, rejection, is_transient))
 
     # ---- the connection
 
     def send_hello(self, epoch: int) -> None:
-        """Send the first frame, which identifies this node by its name and epoch (start number)."""
+        """Send the first frame, which identifies this node by its name and epoch (which increases at each restart)."""
         self._write(Hello("node", self._node, epoch))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:

@@ -68,6 +68,11 @@ class Driver:
     - `at_us` is the machine clock (`true_us`).
     - `now_us` is lab time, which stops while the lab is frozen.
     - `now` is the node's own time: lab time with injected skew and drift.
+
+    Args:
+        epoch: Identifies this process of the node. It increases at each restart.
+        freeze_gap_us: A gap longer than this between two clock readings counts as a process pause.
+        on_internal_error: Called with an unexpected exception from a step.
     """
 
     def __init__(
@@ -390,6 +395,7 @@ class Driver:
         )
 
 
+# The events that only checkers read. The control connection may delay them, to send them in batches.
 _EVIDENCE = frozenset({DigestReported, LeaderCommit})
 _PERFORM: dict[type, Callable[[Driver, Any, Micros], None]] = {
     SendPeer: Driver._send_peer,

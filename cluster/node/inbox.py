@@ -1,5 +1,7 @@
 """Bounded queues of the inputs for a node's next *step*: the batch of inputs that the driver handles together.
 
+An *order* is an operator command for this node, such as a leadership transfer.
+
 Invariants:
 - I/O callbacks only enqueue. No input is handled until the driver has read the clock.
 - When a queue is full, peer messages are dropped (Raft and gossip retransmit) and client requests are rejected. Both
@@ -22,6 +24,7 @@ from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import NodeId
 
+# The capacities of the three queues: peer and gossip messages, client requests, and orders.
 MESSAGES_MAX: Final = 8_192
 CLIENTS_MAX: Final = 8_192
 ORDERS_MAX: Final = 64

@@ -36,7 +36,7 @@ NONCE_BYTES: Final = 16
 
 
 class Identity(msgspec.Struct, frozen=True):
-    """A node's name and epoch (start number), with the addresses and the shared secret of its run."""
+    """A node's name and epoch (which increases at each restart), with the addresses and shared secret of its lab."""
 
     node: NodeId
     epoch: int
@@ -65,7 +65,10 @@ OpenSession = Callable[[wire.Proof, asyncio.Transport], Session]
 
 
 class ConnectionRegistry:
-    """Tracks and limits the connections of one port."""
+    """Tracks and limits the connections of one port.
+
+    `openers` maps each `Proof.kind` ("peer" or "client") to the function that creates the session for it.
+    """
 
     def __init__(self, identity: Identity, openers: dict[str, OpenSession], warnings: WarningLog) -> None:
         self.identity = identity

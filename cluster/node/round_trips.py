@@ -14,7 +14,7 @@ from cluster.core.types import SECOND, Micros, NodeId
 
 # After this long the response counts as lost, and a new sample may start.
 SAMPLE_TIMEOUT_US: Final[Micros] = 5 * SECOND
-_SYN: Final = -1
+_SYN: Final = -1  # the sequence number of every gossip sample; a Raft heartbeat carries its own
 
 
 class RttEstimator:

@@ -15,9 +15,9 @@ from cluster.router.launcher import Handover
 
 # Per pipe and loop iteration, so that a flooding node delays the others only briefly.
 READ_BYTES_MAX: Final = 16 * 1024
-FLOOD_READ_BYTES_MAX: Final = 1024  # for a node that was throttled recently
+FLOOD_READ_BYTES_MAX: Final = 1024  # for a node that the router stopped reading from (backpressure) in the last second
 WRITE_BYTES_MAX: Final = 64 * 1024
-_WRITES_KEPT_MAX = 1_024
+_WRITES_KEPT_MAX = 1_024  # writes to stdin between two checks of which ones the node has read
 
 
 class NodePipes:

@@ -1,5 +1,8 @@
 """The router's main loop: moves data between the nodes' pipes, the engine and the supervisor.
 
+The nodes are user-supplied programs. The *engine* (`cluster.maelstrom.engine`) is the pure logic that routes their
+messages; this module does its I/O.
+
 Invariants:
 - It has one thread, and never blocks on a node. It does block on the supervisor, which bounds its memory.
 - It keeps running while the lab is frozen, so that messages can be inspected, edited and stepped.
@@ -41,11 +44,11 @@ from cluster.telemetry.control import SetPlan, SetRate
 from cluster.telemetry.traffic import NodeTraffic, StdinWritten
 
 _TICK_US: Micros = 50 * MS
-_COUNT_INTERVAL_US: Micros = 500 * MS
+_COUNT_INTERVAL_US: Micros = 500 * MS  # between two reports of the traffic counters
 # Listing all processes and reading their usage takes milliseconds, during which no message moves.
 _USAGE_INTERVAL_US: Micros = 2 * SECOND
-_SHUTDOWN_US: Micros = 300 * MS
-_PARTIAL_BYTES_MAX = 1_024  # enough to quote
+_SHUTDOWN_US: Micros = 300 * MS  # how long to keep reading the nodes' stderr at shutdown
+_PARTIAL_BYTES_MAX = 1_024  # of a node's unterminated stdout line; enough to quote it in a message
 
 _CODEC: Codec[control.ToRouter] = Codec(control.ToRouter)
 

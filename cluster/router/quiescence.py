@@ -1,4 +1,6 @@
-"""Detects when a node has finished processing its input, so that `step` can stop it again.
+"""Detects when a node has finished processing its input, so that the `step` command can pause it again.
+
+In a frozen lab, `step` delivers one message and resumes only its receiver.
 
 A node is quiescent if its stdin is consumed, its stdout is drained, none of its threads is runnable, and none has been
 scheduled between two samples. One sample is not enough: it can fall between one thread's signal and another's wakeup.
@@ -19,7 +21,7 @@ SAMPLE_INTERVAL_US: Final[Micros] = 2 * MS if REPORTS_THREAD_STATES else 30 * MS
 
 
 class QuiescenceWait:
-    """One wait for a node. Call `poll` at `due_us`."""
+    """One wait for a node. Call `poll` at `due_us`. `request` is the number of the supervisor's request."""
 
     def __init__(self, request: int, pipes: NodePipes, now_us: Micros) -> None:
         self.request = request

@@ -1,8 +1,12 @@
 """A `Session` that replays a recording, with pause, step, seek and speed control.
 
+A *chapter* is a section of the recording: a cause, such as a fault, and its consequences (see
+`cluster.telemetry.chapters`).
+
 Invariants:
 - Damaged parts of the file are skipped and reported in `note`; everything else is replayed.
-- The position is the number of events emitted, and the view is always the result of applying exactly those events.
+- The view is always the result of applying exactly the events emitted so far. Internally, a position is the number of
+  those events; the public `position` and `position_us` report the playback time instead.
 - Memory is bounded: events stay in the file, and only a limited number of checkpoints are kept. A checkpoint is a saved
   view (the state of the lab), from which a seek replays the following events.
 """

@@ -16,12 +16,12 @@ from cluster.telemetry.events import LabOpened
 from cluster.telemetry.traffic import OWN
 from cluster.text.escaping import quote_path
 
-END_OF_TIME_US: Final = 1 << 62
-_TEXT_FIELDS: Final = ("role", "vote", "leader")
+END_OF_TIME_US: Final = 1 << 62  # later than any timestamp
+_TEXT_FIELDS: Final = ("role", "vote", "leader")  # the traced Raft fields whose values are strings
 
 
 def load_recorded_run(recording: Recording) -> RecordedRun:
-    """Build the run that the debugger inspects. Raise `UsageError` if the trace is missing or invalid."""
+    """Load the recording of a lab of built-in nodes. Raise `UsageError` if the trace is missing or invalid."""
     name = recording.path
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
@@ -58,7 +58,7 @@ def load_recorded_run(recording: Recording) -> RecordedRun:
 
 
 def load_observed_run(recording: Recording) -> ObservedRun:
-    """Build the run of a recorded lab of user-supplied nodes, whose messages are among its events."""
+    """Load the recording of a lab of user-supplied nodes. Their messages are recorded as events, not as a trace."""
     opened = recording.event(0)
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     run = ObservedRun(opened, over=True)

@@ -41,7 +41,7 @@ _TRACE_FRAME_START: Final = b"\x94\xa5turns"
 _WRAPPED_TRACE_START: Final = b"\xa4hist\x90\x90\x93"
 _CHECKSUM_MARK: Final = b"\xc4\x04"  # four bytes follow
 _CHECKSUM_BYTES: Final = len(_CHECKSUM_MARK) + 4
-_NAMES_SHOWN = 5
+_NAMES_SHOWN = 5  # unknown type names in the text of `unknown_types_text`
 _HEADER = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
 _HEADER_BYTES_MAX: Final = len(MARK) + 7
 
@@ -112,6 +112,7 @@ def decode_frame(body: bytes) -> FrameContent | None:
     return FrameContent(lines=message.lines) if isinstance(message, History) else None
 
 
+# The type tags of the control messages and of the events that this version knows.
 MESSAGES: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(ControlMessage))
 EVENTS: Final = frozenset(str(kind.__struct_config__.tag) for kind in get_args(Event))
 _NAME: Final = re.compile(r"[a-z][a-z0-9+-]{1,30}\Z")

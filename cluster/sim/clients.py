@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 SLOTS = 16  # single-writer keys per client
-TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)
+TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)  # each client picks one as its request timeout
 # The chance of switching to a random node before an operation. A client that stays with a stale leader learns nothing.
 NODE_SWITCH_CHANCE = 0.05
 STEADY_INTERVAL_US: Micros = (
@@ -48,7 +48,7 @@ _READ_PERCENTAGES = (40, 40, 95)
 # The share of reads that use the leader lease, where that is allowed. A client with share 1 sends only lease reads and
 # stays with a leader for as long as it responds: no other operation reveals that the leader has been deposed.
 _LEASE_SHARES = (0.5, 0.5, 1.0)
-_ONLY_LEASE_READS = 1.0
+_ONLY_LEASE_READS = 1.0  # the lease read share of a client that sends no other operation
 # The percentages of puts and compare-and-swaps on hot keys among all writes. The remaining writes go to slots.
 _PUT_PERCENT = 42
 _CAS_PERCENT = 25
@@ -120,7 +120,11 @@ class Client:
         self._world.later(pause_us, self.begin, self._pace_epoch)
 
     def begin(self, pace_epoch: int | None = None) -> None:
-        """Choose an operation and send it."""
+        """Choose an operation and send it.
+
+        `pace_epoch` is the number of `set_pace` calls when this call was scheduled, or None if there were none. The
+        call does nothing if `set_pace` has been called since.
+        """
         if self.stopped or not self._is_workload_on or pace_epoch != self._pace_epoch:
             return
         self._operation_began_us = self._world.now

@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
 # A few thousand writes. Most runs of a sweep end earlier.
 HOUSEKEEPING_INTERVAL_US: Micros = 120 * SECOND
-# The number of generations to keep before that of the previous round, because the checker still tracks their keys.
+# A round keeps the key generation that was current in the previous round, and this many older ones, because the
+# linearizability checker still tracks their keys.
 GENERATIONS_KEPT = 8
 _CLIENT_NUMBER = 999  # distinct from the process ids of other clients: a small number plus a multiple of 1,000
 _BEFORE_ALL_KEYS = "\0"  # no key has this prefix, so a scan returns only the current revision

@@ -49,6 +49,7 @@ class _StoredSetup(msgspec.Struct, frozen=True):
 class Repro(msgspec.Struct, frozen=True, kw_only=True):
     """A run in which checker `monitor` reports a violation at step `at_step`. `monitor` is empty if there is none.
 
+    `evidence` describes the violation in one line, and `witness` lists the records that prove it; both are for display.
     `simulator_revision` is 0, and `recording` empty, in files before version 4.
     `edited` is not stored: it is true if the setup was changed by hand after the file was written.
     """

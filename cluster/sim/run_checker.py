@@ -3,6 +3,7 @@
 A *monitor* checks one invariant. The monitors are those of a live lab, but get more data here: besides the periodic
 samples, they see a node's state after every role change and vote. The gossip monitors are in `World.gossip_checker`,
 which takes its own samples. A *listener* (`RunListener`) is an optional callback that observes the run.
+A *report* is an event that a node's protocol state machine (its replica) emits, such as `RoleChanged`.
 
 Invariants:
 - The first violation ends the run, because later behaviour proves nothing more.
@@ -66,6 +67,7 @@ _MONITORED_REPORTS = frozenset(
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
 _GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, SuspicionChanged, TuningChanged})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
+# A sampled node state describes the end of its log as at most this many runs of entries with the same term.
 _TERM_RUNS_MAX = 12
 # Several generations of keys, so that even the slowest operation has finished when its key is dropped.
 HOT_KEYS_KEPT = 24

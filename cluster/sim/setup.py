@@ -3,6 +3,8 @@
 Each seed picks its own latencies, workload and subset of fault kinds, because a few faults on a fast network find
 different bugs than all faults on a slow one ("swarm testing", Groce et al. 2012).
 
+In the *gossip key workload*, each node keeps setting and deleting its own gossip keys, to exercise the gossip checks.
+
 Invariant: equal setups produce identical runs.
 """
 

@@ -50,8 +50,8 @@ from cluster.telemetry.events import (
 from cluster.telemetry.script.leader_request import LeaderCommand, encode_order
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
-STATE_INTERVAL_US: Micros = 100 * MS
-SCHEDULE_CLIENT = "seed"
+STATE_INTERVAL_US: Micros = 100 * MS  # between two samples of the nodes' states for the checkers
+SCHEDULE_CLIENT = "seed"  # the client name that owns the faults of the schedule
 
 
 class World:

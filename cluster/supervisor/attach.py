@@ -114,7 +114,11 @@ class PendingEvents:
 
 
 def _encode_welcome(name: str, view: ClusterView) -> bytes:
-    """Encode a client's first view. If it exceeds the frame limit, leave out the histories that refill."""
+    """Encode a client's first view.
+
+    If it exceeds the frame limit, omit the heartbeat reports and all but the newest stderr lines and traced messages.
+    Later events replace them.
+    """
     try:
         return CONTROL.encode(Welcome(name, view))
     except ProtocolError:

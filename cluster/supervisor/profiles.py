@@ -27,7 +27,7 @@ from cluster.telemetry.report_interval import SMALL_LAB_NODES_MAX, report_interv
 
 DEFAULT_NODES = 5
 OWN_CLIENTS_MAX = 1_000
-_GOSSIP_INTERVAL_MANY_US: Micros = 250 * MS
+_GOSSIP_INTERVAL_MANY_US: Micros = 250 * MS  # the shortest gossip interval in a lab of more than 20 nodes
 
 PROFILES: dict[str, Policy] = {
     # The timeouts of the Raft paper: failover is fast enough for a live demo.
@@ -129,6 +129,7 @@ def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
 
 
 def state_interval_us(spec: LabSpec) -> Micros:
+    """Return the interval at which each node reports its state. It depends on the number of nodes."""
     return report_interval_us(spec.nodes)
 
 

@@ -103,7 +103,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     # Names of Raft policy fields.
     injected_bugs: tuple[str, ...] = msgspec.field(default=(), name="mistakes")
     keep: bool = False  # keep running after the last operator detaches
-    record: str = ""  # journal file; "": none
+    record: str = ""  # the file for the recording; "": none
     history: str = ""  # JSONL client history file; "": temporary, in the run directory
     data_dir: str = ""  # persistent node directories; "": temporary, in the run directory
     base_port: int = 0  # nodes use this port and the following; 0: free ones
@@ -242,8 +242,9 @@ class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
 
 
 class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
-    """`node` has stopped at a breakpoint: before handling `message` from `sender`, or after a watched action.
+    """`node` has stopped at a breakpoint, before handling `message` from `sender`.
 
+    If `message` is None, it stopped after an input whose effect matched, such as a role change.
     Also forwarded to clients that subscribe to the trace.
     """
 
@@ -254,7 +255,10 @@ class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caugh
 
 
 class OrderResult(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
-    """The response to a `NodeOrder`. `rejection` is the reason for rejecting it, or "" if it was accepted."""
+    """The response to a `NodeOrder`. `rejection` is the reason for rejecting it, or "" if it was accepted.
+
+    `is_temporary` is true if a retry of the rejected command may succeed.
+    """
 
     request: int
     rejection: str

@@ -202,7 +202,7 @@ class ClockGap(msgspec.Struct, frozen=True, array_like=True, tag="gap"):
 
 
 class DiskStalled(msgspec.Struct, frozen=True, array_like=True, tag="stall"):
-    """A leader stepped down because its disk stalled."""
+    """A leader stepped down because its disk stalled. `since_us` is the duration of the stall, not a timestamp."""
 
     node: NodeId
     at_us: Micros
@@ -407,7 +407,8 @@ class OpsCounted(msgspec.Struct, frozen=True, array_like=True, tag="ops"):
 class CheckStatusChanged(msgspec.Struct, frozen=True, array_like=True, tag="light"):
     """The status of a check: "ok", "violated" or "unknown".
 
-    `check_name` is "linearizable", "acked" or the name of an invariant.
+    `check_name` is "linearizable", "acked" or the name of an invariant. `evidence` explains the status in one line,
+    and `checked` is the number of records (operations or events) that were checked.
     """
 
     at_us: Micros
@@ -428,7 +429,10 @@ class AckedCounted(msgspec.Struct, frozen=True, array_like=True, tag="acked"):
 
 
 class FreezeChanged(msgspec.Struct, frozen=True, array_like=True, tag="freeze"):
-    """The whole lab was frozen or resumed. `until` is the condition on which it will freeze automatically."""
+    """The whole lab was frozen or resumed.
+
+    On a resume, `until` is "role leader" if the lab will freeze again when a leader is elected, and otherwise "".
+    """
 
     at_us: Micros
     frozen: bool

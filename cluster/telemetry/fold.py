@@ -164,7 +164,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
     return _add_log_line(view, event.at_us, event.node, _PROCESS_TAGS[state], event.reason, pid=event.pid or known.pid)
 
 
-_PROCESS_TAGS = {"starting": "START", "up": "UP", "paused": "PAUSE", "down": "DOWN"}
+_PROCESS_TAGS = {"starting": "START", "up": "UP", "paused": "PAUSE", "down": "DOWN"}  # state -> log line tag
 PROCESS_STATES = frozenset(_PROCESS_TAGS)
 
 
@@ -504,6 +504,7 @@ def _intervened(view: ClusterView, event: t.Intervened) -> ClusterView:
     return _add_log_line(_traffic(view, event), event.at_us, "", "MANUAL", text, public_text=event.text)
 
 
+# The handler of each event type. A handler returns the view after the event.
 RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.LabOpened: _lab_opened,
     e.NodeAdded: _node_added,

@@ -19,7 +19,10 @@ from cluster.telemetry.view import SPEEDS_MAX, ClusterView, NodeView, Speed
 
 
 def process_state(view: ClusterView, known: NodeView, event: e.ProcessChanged) -> str:
-    """Return the process state to display. A freeze also stops processes, but that is not shown as "paused"."""
+    """Return the process state to display after `event`. `known` is the node's entry in the view before it.
+
+    A freeze also stops processes, but that is not shown as "paused".
+    """
     is_real_pause = not view.frozen or _paused_by_fault(view, known.node)
     return event.state if event.state != "paused" or is_real_pause else known.process
 

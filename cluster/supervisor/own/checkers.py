@@ -1,4 +1,11 @@
-"""The checks of a lab of user-supplied nodes: the workload's checker, the protocol, availability and vacuity.
+"""The checks of a lab of user-supplied nodes: safety, availability, and whether the run tested anything.
+
+- The workload's check verifies the client history (see `history_checks`).
+- `PROTOCOL` is violated if a node breaks the Maelstrom protocol.
+- `ELECTION_SAFETY` is violated if the messages show two leaders in one term.
+- `AVAILABILITY`, if requested, is violated if too small a share of the operations succeeds.
+
+A run is *vacuous* if it proves nothing, for example because too few operations succeeded.
 
 Invariant: safety is checked from the client history and from observed messages, never from a node's own assessment.
 """
@@ -30,8 +37,8 @@ from cluster.telemetry.violations import ViolationDetail
 PROTOCOL: Final = "protocol"
 AVAILABILITY: Final = "availability"
 ELECTION_SAFETY: Final = "election safety"
-NEMESIS: Final = "nemesis"  # the client name of the nemesis
-SUCCESSES_MIN: Final = 10
+NEMESIS: Final = "nemesis"  # the client name of the nemesis, which injects random faults
+SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
 _PARTITION_KINDS = ("cut", "isolate")
 _READS = ("read", "poll", "list_committed_offsets")

@@ -17,11 +17,13 @@ from cluster.telemetry.command_outcome import AlreadySatisfied, CommandFailed, C
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.traffic import FINISHED, FINISHING, RUNNING, Intervened
 
-_BUILT_IN_CONDITIONS = ("suspected", "voter")
-_RATE_IF_UNSET = 20.0
+_BUILT_IN_CONDITIONS = ("suspected", "voter")  # the `expect` conditions that only the built-in nodes support
+_RATE_IF_UNSET = 20.0  # operations per second, if the `workload` command turns on a workload that has no rate
 
 
 class OwnExecutor(CommandExecutor):
+    """Adds the commands for user-supplied nodes, and rejects those that the run's phase or workload does not allow."""
+
     _lab: OwnLab
 
     def __init__(self, lab: OwnLab) -> None:

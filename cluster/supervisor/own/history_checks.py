@@ -1,4 +1,8 @@
-"""Adapts the checker of each workload to a stream of history lines."""
+"""Adapts the checker of each workload to a stream of history lines.
+
+A *history line* is the invocation or the completion of one client operation. The lin-kv workload (a linearizable
+key-value store) is checked while it runs, and all others at the end of the run.
+"""
 
 from __future__ import annotations
 
@@ -19,12 +23,15 @@ from cluster.telemetry.history_json import decode_json_value
 # The history of a workload other than lin-kv stays in memory until the end of the run.
 OPERATIONS_MAX = 1_000_000
 VALUE_BYTES_MAX = 128 * 1024 * 1024
+# The width and the number of the lines that list lost values in the explanation of an anomaly.
 _LOST_LINE_CHARS_MAX = 100
 _LOST_LINES_MAX = 40
 _OUTCOMES: dict[str, Outcome] = {"ok": "ok", "fail": "fail", "info": "info"}
 
 
 class HistoryCheck(Protocol):
+    """The check of one workload. `feed` it each line, read the `status` so far at any time, and `finish` it last."""
+
     name: str
 
     def feed(self, line: HistoryLine) -> None: ...

@@ -1,4 +1,8 @@
-"""A lab of user-supplied nodes, and the phases of its run: start, workload and nemesis, final reads and checks."""
+"""A lab of user-supplied nodes, and the phases of its run: start, workload and nemesis, final reads and checks.
+
+The *nemesis* injects one random fault at a time, and leaves the cluster healed between faults. The *router* is the
+process that carries the nodes' messages and runs the clients.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ from cluster.telemetry.control import History, HistoryLine, LabSpec, SetPlan, Se
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
 
+# The default duration of each fault of the nemesis, and of the period between two faults.
 NEMESIS_FAULTY_US: Micros = 8 * SECOND
 NEMESIS_HEALED_US: Micros = 3 * SECOND
 _FOREVER_US: Micros = 365 * 86_400 * SECOND
@@ -104,6 +109,7 @@ class OwnLab(Lab):
 
     @property
     def phase(self) -> str:
+        """The run's phase: `STARTING`, `RUNNING`, `FINISHING`, `FINISHED` or `FAILED` from `traffic`."""
         return self.event_hub.view.traffic.phase
 
     def _enter_phase(self, phase: str, detail: str = "") -> None:

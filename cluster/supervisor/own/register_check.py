@@ -1,6 +1,8 @@
 """Checks the lin-kv workload for linearizability while it runs.
 
-At the end, the slower batch checker decides the keys that the live checker could not, and minimizes the witness.
+The *live checker* (`cluster.check.linearizability`) checks each operation as it arrives, but may leave a key undecided.
+At the end, the slower *batch checker* (`cluster.check.history_checker`) decides those keys. It also minimizes the
+*witness*: the operations that prove a violation.
 """
 
 from __future__ import annotations
@@ -16,12 +18,14 @@ from cluster.supervisor.own.final_result import FinalResult
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-_IDLE_KEYS_KEPT = 100
-_KEY_LINES_MAX = 10_000
+_IDLE_KEYS_KEPT = 100  # keys whose history is kept, in addition to twice `hot_keys`
+_KEY_LINES_MAX = 10_000  # history lines kept per key; the batch checker cannot check a key with more
 _VERBS = {"read": "read", "write": "wrote", "cas": "swapped"}
 
 
 class RegisterCheck:
+    """The `HistoryCheck` of the lin-kv workload. `hot_keys` is `OwnSpec.key_count`: the keys in use at a time."""
+
     name = "linearizable"
 
     def __init__(self, hot_keys: int) -> None:
