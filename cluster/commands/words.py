@@ -19,8 +19,10 @@ from cluster.core.errors import UsageError
 LINE_CHARS_MAX = 2_000
 WORDS_MAX = 400
 
+# One word in `split`, with and without `signs`. The signs are the separators `|`, `>` and `->`.
 _WORD_OR_SIGN = re.compile(r"[|>]|->|(?:(?!->)[^\s|>])+")
 _PLAIN_PIECE = re.compile(r"\S+")
+# The sign of a number, and a number that a unit may follow. `merge_words` uses them to join `± 20 ms`.
 _SIGN = re.compile(r"\+|-|±|\+/?-")
 _AMOUNT = re.compile(r"(?:\+/?-|[+±-])?\s*[0-9.,]*[0-9]\Z")
 # C0 and C1 controls except tab, line and paragraph separators, and lone surrogates (bytes that were not UTF-8).

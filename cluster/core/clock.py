@@ -1,6 +1,7 @@
 """A node's local clock with injected skew and drift, and detection of process pauses.
 
-The caller passes in true time. "Protocol time" is the monotonic time that the node's state machines see.
+*True time*, which the caller passes in, is unaffected by clock faults. *Protocol time* is the monotonic time that the
+node's state machines see. *Skew* steps the clock by a fixed amount, and *drift* multiplies its rate.
 
 Invariants:
 - Protocol time never decreases or stops. A backward step does not affect it, so running timers fire on schedule.

@@ -59,7 +59,7 @@ class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     fanout: int = 3
     # Maximum bytes of deltas per message. The stalest state is sent first; the rest waits for a later round.
     mtu_bytes: int = 8_192
-    tombstone_grace_us: Micros = 60_000 * MS
+    tombstone_grace_us: Micros = 60_000 * MS  # how long a deleted key's tombstone is kept
     # Increment the heartbeat in every round. Only failure detectors need it; it makes every exchange larger.
     heartbeats: bool = True
     # Push-pull gossip: the receiver replies with its own updates. False selects push-only gossip.
@@ -83,12 +83,12 @@ class DetectPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     """
 
     decider: str = "akka"  # "akka" | "normal" | "cassandra" | "timeout"
-    threshold: float = 8.0
-    window: int = 1_000
-    std_floor_us: Micros = 30 * MS
-    acceptable_pause_us: Micros = 150 * MS
-    first_estimate_us: Micros = 100 * MS
-    timeout_us: Micros = 1_000 * MS
+    threshold: float = 8.0  # the suspicion level φ at which a node is convicted (marked down)
+    window: int = 1_000  # the number of recent heartbeat intervals from which φ is computed
+    std_floor_us: Micros = 30 * MS  # the minimum standard deviation that φ is computed with
+    acceptable_pause_us: Micros = 150 * MS  # the silence that is tolerated on top of the mean interval
+    first_estimate_us: Micros = 100 * MS  # the heartbeat interval that is assumed before any is measured
+    timeout_us: Micros = 1_000 * MS  # the silence after which the "timeout" algorithm convicts a node
     # Convictions are suspended for this long after the node itself was paused (Cassandra's local pause).
     local_pause_us: Micros = 500 * MS
     # Injected bug: count the node's own pause as silence of its peers, so it convicts them when it resumes.

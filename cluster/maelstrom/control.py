@@ -1,4 +1,4 @@
-"""The messages between the supervisor and the router.
+"""The messages between the supervisor and the router, the process that carries the messages of user-supplied nodes.
 
 These messages are never recorded, so their format can change. A `request` field is a sequence number that the
 matching `Response` repeats.
@@ -19,10 +19,11 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of the router.
 
     Attributes:
+        own: The user's program and the options of `faultline own`.
         clients: The number of concurrent workload clients.
         control_path: The supervisor's socket for the router.
         pipes_path: The router's socket, to which each node process sends its pipes before it runs the program.
-        records_stdin: Whether to report `StdinWritten`.
+        records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
     """
 
     own: OwnSpec

@@ -1,7 +1,10 @@
 """The router's state machine: node output and commands go in; node input and reports come out.
 
 The caller sets `clock`, passes each line of output to `receive`, calls `advance` and `tick`, and then writes the
-buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor.
+buffers of `network.inboxes` to the nodes and sends `outbox` to the supervisor. `advance` does the work that is due at
+an exact time (`next_due_us`), and `tick` does the periodic checks.
+
+The *final reads* end a run: after `finish`, they are repeated until the nodes converge (see `generator.FinalReads`).
 """
 
 from __future__ import annotations

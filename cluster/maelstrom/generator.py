@@ -1,4 +1,8 @@
-"""Schedules a workload's operations at a given rate, and its final reads."""
+"""Schedules a workload's operations at a given rate, and its final reads.
+
+The *final reads* run after the workload has stopped, so that the checker sees the state that the nodes converge to.
+A *round* is one attempt at them.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ _BACKLOG_MAX_US: Micros = 20 * MS
 
 
 class Generator:
-    """Starts each operation on a random idle client. Clients are assigned to nodes round-robin."""
+    """Starts each operation on a random idle client. The `count` clients are assigned to nodes round-robin."""
 
     def __init__(
         self, workload: Workload, clients: Clients, nodes: Sequence[NodeId], count: int, clock: Clock, rng: Rng

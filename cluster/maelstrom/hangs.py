@@ -25,7 +25,8 @@ class HangDetector:
     """Warns once per hang.
 
     Attributes:
-        closed_us: The lab time at which a node's stdout ended, until its process exits. The caller maintains it.
+        closed_us: For each node whose stdout has ended but whose process has not exited, the lab time at which stdout
+            ended. The caller maintains it.
     """
 
     def __init__(self, nodes: Sequence[NodeId], clients: Clients, clock: Clock, outbox: Outbox) -> None:

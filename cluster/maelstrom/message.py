@@ -55,6 +55,9 @@ class Message(msgspec.Struct, gc=False, eq=False):
         type: The body's type, or "" if it has none.
         due_us: The lab time of the delivery.
         fault: The ID of the fault that delayed or dropped the message, or 0.
+        is_logged: Whether the message log, which is rate-limited, has recorded the message.
+        is_manual: Whether an operator's command created the message or acted on it.
+        is_edited: Whether an operator changed its body with `edit`.
     """
 
     id: int
@@ -77,7 +80,7 @@ _encode_sorted = msgspec.json.Encoder(order="sorted").encode
 
 
 def parse_line(number: int, sender: str, line: bytes) -> Message:
-    """Parse one line of a process's output into message `number`. Raise `InvalidMessage` if it is malformed."""
+    """Parse one line of a process's output into a message with ID `number`. Raise `InvalidMessage` if malformed."""
     try:
         envelope = _decode_envelope(line)
         if not line.isascii():

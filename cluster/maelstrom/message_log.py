@@ -18,7 +18,7 @@ CAUSE_WINDOW_US: Final[Micros] = 50 * MS
 _RECENT_MAX = 2_000
 _RECENT_LINE_BYTES_MAX = 4_096
 _BATCH_RECORDS_MAX = 500
-_ROUND_TRIP_WEIGHT = 8
+_ROUND_TRIP_WEIGHT = 8  # a new sample moves the smoothed response time by 1/8 of the difference
 
 
 class MessageLog:
@@ -43,7 +43,11 @@ class MessageLog:
         self.round_trip_us: dict[str, Micros] = {}
 
     def add(self, message: Message, cause: int = 0, cause_kind: str = "") -> None:
-        """Record a new message. A response gets its request as the cause, instead of the given one."""
+        """Record a new message. A response gets its request as the cause, instead of the given one.
+
+        `cause` is the ID of the message that led to this one, or 0. `cause_kind` says why the message was sent:
+        "request", "input", "timer", "client", "manual" or "duplicate".
+        """
         self.budget -= 1
         message.is_logged = True
         if (request := self._match_request(message)) and not message.is_manual:

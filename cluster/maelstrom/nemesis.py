@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from cluster.core.types import NodeId, Rng
 
 NEMESES = ("partition", "pause", "kill")
+# With more possible sets of peers than this, each partition picks a random set instead of an unused one.
 _ENUMERATED_PEER_SETS_MAX = 1_000
 
 

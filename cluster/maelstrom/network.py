@@ -24,11 +24,13 @@ from cluster.telemetry.traffic import CLIENTS, DELIVERED, DROPPED, HELD, HELD_MA
 
 QUEUE_MESSAGES_MAX: Final = 10_000
 QUEUE_BYTES_MAX: Final = 8 * 1024 * 1024
-# Throttling takes effect only after the current read, and never applies to clients and services.
+# An inbox drops messages beyond this multiple of its limits. It needs that margin because throttling (not reading a
+# sender's output) takes effect only after the current read, and never applies to clients and services.
 _OVERFLOW_FACTOR = 3
 # After this long, a full queue drops messages instead of throttling senders. Otherwise a paused node would stop all
 # the others, and two nodes that flood each other would deadlock.
 STALL_TIMEOUT_US: Final[Micros] = SECOND
+# The name under which further message types are counted, once there are too many to count separately.
 OTHER_TYPES: Final = "(other)"
 
 

@@ -9,7 +9,7 @@ from cluster.maelstrom.control import FromRouter, Operations, Problem, Severity,
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
 
-_PROBLEM_INTERVAL_US: Micros = SECOND
+_PROBLEM_INTERVAL_US: Micros = SECOND  # the minimum time between two reports of the same problem on a node
 _HISTORY_BATCH_BYTES_MAX = 512 * 1024
 _LINE_OVERHEAD_BYTES = 400
 
@@ -40,11 +40,13 @@ class Outbox:
         self.is_urgent = False
 
     def send(self, report: FromRouter) -> None:
+        """Queue an urgent report, after the history lines that were recorded before it."""
         self._end_history_batch()
         self._reports.append(report)
         self.is_urgent = True
 
     def emit(self, event: Event) -> None:
+        """Queue a telemetry event as an urgent report."""
         self.send(Telemetry(event))
 
     def emit_later(self, event: Event) -> None:

@@ -8,6 +8,7 @@ from cluster.core.types import Rng
 from cluster.maelstrom.errors import ErrorCode, error_body
 from cluster.maelstrom.message import Body, canonical_json, quote_value
 
+# A read from `SeqKv` sees one of this many most recent states, which bounds how stale it can be.
 SEQ_KV_STATES: Final = 32
 
 _ABSENT: Final = object()

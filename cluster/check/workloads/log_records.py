@@ -20,7 +20,7 @@ class LogRecord(NamedTuple):
 
 
 def parse_send_requests(send: Operation) -> list[tuple[str, Hashable]]:
-    """Return the key and message of each step of a send."""
+    """Return the (key, message) pairs of a send, whose value is a list of `["send", key, message]` steps."""
     if not _has_steps(send.value, "send", 3):
         raise malformed_value(send.line, "send", send.value, '[["send", key, message]]')
     return [(_key_name(key), identify(message)) for _, key, message in send.value]

@@ -1,6 +1,6 @@
-"""Checks Kafka-style logs, following Jepsen's Kafka checker. Offsets may be sparse, so only their ranks are compared.
+"""Checks Kafka-style logs, following Jepsen's Kafka checker.
 
-The anomalies are:
+Offsets need not be consecutive: a poll skips a message only if the history shows one in between. The anomalies are:
 - `inconsistent-offsets`: two messages have the same offset.
 - `duplicate`: a message has more offsets than it has sends.
 - `never-sent`, `aborted-read`: a poll returns a message before any client sent it, or although every send failed.
@@ -29,6 +29,7 @@ from cluster.check.workloads.log_records import (
 from cluster.check.workloads.result import AnomalyLog, Reason, Result, build_result
 from cluster.check.workloads.values import value_of
 
+# The operations after which a client's next poll may start at any offset. Each begins a new *assignment*.
 _REPOSITIONING = ("assign", "subscribe", "crash")
 LOG_FUNCTIONS = ("send", "poll", *_REPOSITIONING, "commit_offsets", "list_committed_offsets")
 
@@ -143,7 +144,7 @@ class _LogChecker:
             self._log.add(f"{prefix}poll-skip", source, *polls, **details)
 
     def _check_lost_writes(self) -> bool:
-        """Report lost writes. Return whether there is one that an indefinite poll may have consumed instead."""
+        """Report lost writes. Return whether a poll with an unknown outcome may explain another missing message."""
         indefinite_polls = (one for one in self._operations if one.f == "poll" and one.outcome == "info")
         certain_until = min((poll.invoked_at for poll in indefinite_polls), default=NEVER)
         highest = _find_highest(self._polled.values())

@@ -1,4 +1,7 @@
-"""The result of checking a workload's history: a verdict, anomalies with their witnesses, and metrics."""
+"""The result of checking a workload's history: a verdict, anomalies with their witnesses, and metrics.
+
+An *anomaly* is a violation of the checked property. Its *witness* is the set of operations that proves it.
+"""
 
 from __future__ import annotations
 
@@ -21,16 +24,16 @@ class Verdict(StrEnum):
 class Reason(StrEnum):
     """The reason for an `unknown` or `vacuous` verdict."""
 
-    NO_SUCCESS = "no-success"
-    NO_WRITE = "no-write"
-    NO_READ = "no-read"
-    NO_FINAL_READ = "no-final-read"
-    FINAL_READ_FAILED = "final-read-failed"
-    INDEFINITE_POLL = "indefinite-poll"
-    TOO_MANY_IDS = "too-many-ids"
-    TOO_MANY_SUMS = "too-many-sums"
-    REPEATED_WRITES = "repeated-writes"
-    UNORDERED_WRITES = "unordered-writes"
+    NO_SUCCESS = "no-success"  # no operation succeeded
+    NO_WRITE = "no-write"  # no write succeeded
+    NO_READ = "no-read"  # no read returned any data
+    NO_FINAL_READ = "no-final-read"  # no successful final read (see `final_reads`) followed the last write
+    FINAL_READ_FAILED = "final-read-failed"  # a node's last final read failed, so it may not have converged
+    INDEFINITE_POLL = "indefinite-poll"  # a poll with an unknown outcome may have consumed a missing message
+    TOO_MANY_IDS = "too-many-ids"  # the history has too many generated IDs to compare
+    TOO_MANY_SUMS = "too-many-sums"  # the counter adds with unknown outcomes have too many possible sums
+    REPEATED_WRITES = "repeated-writes"  # a value was written to one key twice, so that key was not checked
+    UNORDERED_WRITES = "unordered-writes"  # no anomaly was found, but neither was a valid order of the writes
 
 
 class Basis(StrEnum):

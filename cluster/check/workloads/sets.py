@@ -1,6 +1,7 @@
 """Checks a grow-only set, which is also the model of the broadcast workload. It follows Jepsen's `set-full` checker.
 
-An element is *known* once its add is acknowledged or a read returns it. The anomalies are:
+An element is *known* once its add is acknowledged or a read returns it. A *final read* is a read at the end of the
+history that must show the converged state (see `final_reads`). The anomalies are:
 - `lost`: a final read lacks an element that was known when the read began.
 - `never-added`: a read returns an element before any client tried to add it.
 - `aborted-read`: a read returns an element although every attempt to add it failed.

@@ -24,14 +24,17 @@ class Put(BaseCommand, frozen=True):
 
 class Get(BaseCommand, frozen=True):
     key: str
-    mode: str = "linearizable"
+    mode: str = "linearizable"  # "linearizable", "lease" or "serializable" (see `cluster.core.kv.ops.Get`)
 
     def canonical(self) -> str:
         return f"get {self.key}" + ("" if self.mode == "linearizable" else f" {self.mode}")
 
 
 class Workload(BaseCommand, frozen=True):
-    """Sets the clients' total operations per second. A `rate` of 0 stops them, and None selects the lab's own rate."""
+    """Sets the clients' total operations per second. A `rate` of 0 stops them; None is `workload on`.
+
+    `workload on` restores the last nonzero rate, or uses a default if there has been none.
+    """
 
     rate: int | None
 

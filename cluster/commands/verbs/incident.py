@@ -17,6 +17,7 @@ from cluster.core.types import Micros
 
 HITS_MAX = 1_000
 TEXT_CHARS_MAX = 200
+# What `arm` can do to a process at a failpoint. "term" terminates the process with SIGTERM.
 ACTIONS = ("pause", "crash", "term", "delay")
 _ACTIONS_WITH_DURATION = ("pause", "delay")
 _COUNT = re.compile(r"[1-9][0-9]{0,3}\Z")

@@ -99,7 +99,7 @@ class MessageCommand(BaseCommand, frozen=True):
 
 
 class Deliver(MessageCommand, frozen=True):
-    everything: bool = False
+    everything: bool = False  # `deliver all`: deliver every held message
 
     def canonical(self) -> str:
         return "deliver all" if self.everything else self._text("deliver")
@@ -325,6 +325,7 @@ DUPLICATE = _verb(
     read=lambda line: Duplicate(_take_last_message_id(line)),
 )
 
+# The verbs that need the built-in nodes. A lab of user-supplied nodes rejects them.
 BUILT_IN_ONLY = frozenset(
     (
         "skew",

@@ -1,6 +1,7 @@
 """The failure detector: runs four algorithms on the same heartbeats, one of which decides whether a node is down.
 
-To "convict" a node (Cassandra's term) is to mark it down. The monitored nodes are called subjects.
+To "convict" a node (Cassandra's term) is to mark it down. The monitored nodes are called subjects. *Silence* is the
+time since a subject's last heartbeat. `phi` defines the algorithms, and `DetectPolicy.decider` names the deciding one.
 
 Invariants:
 - Only silence convicts a node, and only a heartbeat clears a conviction. Changed statistics alone do neither.
@@ -56,7 +57,7 @@ class FailureDetector:
     # ---- inputs -----------------------------------------------------------------------------------------------------
 
     def record_heartbeat(self, subject: NodeId, now: Micros) -> None:
-        """Record that `subject`'s generation or heartbeat advanced. The next `check` reports a cleared conviction."""
+        """Record that gossip brought a newer heartbeat of `subject`. The next `check` reports a cleared conviction."""
         self._start_monitoring_once(now)
         peer = self._subjects.get(subject)
         if peer is None:

@@ -1,11 +1,12 @@
 """The gossip state machine. In each round it starts a SYN, ACK, ACK2 exchange with a few random peers.
 
 The nodes compare *digests* (version summaries), then send each other *deltas* (the state that the other lacks).
-`messages` defines both, and `state` defines what is stored per node.
+`messages` defines both, and `state` defines what is stored per node. A node's *generation* increases on every restart,
+and its *heartbeat* is a counter that it increments in every round.
 
 Invariants:
 - Only a node itself modifies its state. Other nodes relay that state in version order.
-- First learning of a node does not show that it is alive. Only an *advance* of its generation or heartbeat does.
+- Discovering a node does not show that it is alive. Only a later increase of its generation or heartbeat does.
 - A message's deltas fit the MTU, and its digests fit in the rest of the datagram. The remainder waits for later rounds.
 - Per-key work is done only for new keys. Digests and heartbeat deltas are cached while the state is unchanged.
 """
@@ -35,9 +36,9 @@ from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Micros, NodeId, Rn
 NODE_ID_BYTES_MAX = 16
 # Upper bounds on encoded sizes: a node name, integers of nine bytes, and framing.
 DIGEST_BYTES_MAX = NODE_ID_BYTES_MAX + 40
-DELTA_HEAD_BYTES_MAX = NODE_ID_BYTES_MAX + 64
-KEY_FRAME_BYTES_MAX = 24
-ENVELOPE_BYTES_MAX = 256
+DELTA_HEAD_BYTES_MAX = NODE_ID_BYTES_MAX + 64  # a delta without its keys
+KEY_FRAME_BYTES_MAX = 24  # one key of a delta, without the bytes of its name and value
+ENVELOPE_BYTES_MAX = 256  # a datagram without its digests and deltas
 # As in Cassandra, reject a generation that is over a year ahead: a corrupt one would permanently outrank the real node.
 GENERATION_LEAP_MAX = 365 * 24 * 3_600
 # Keys with this name or prefix ("rumour/7") produce an event when they are first received.

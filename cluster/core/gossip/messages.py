@@ -2,6 +2,7 @@
 
 Each node holds a copy of every node's state. A *digest* summarizes one copy, and a *delta* updates one. To *reset* a
 copy is to discard its keys and receive them all again, which is necessary if it missed a purged tombstone.
+A node's *generation* increases on every restart, and its *heartbeat* in every gossip round.
 
 All types are plain data without reference cycles, so they opt out of garbage collector tracking (`gc=False`).
 """

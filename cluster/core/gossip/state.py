@@ -1,13 +1,15 @@
 """The gossip state of one node: generation, heartbeat, versioned keys and tombstones (van Renesse et al. 2008, §3).
 
 Every node holds a copy of every other node's state. A copy's `gc_version` is the version up to which tombstones have
-been purged. To *reset* a copy is to discard its keys and receive them all again.
+been purged. To *reset* a copy is to discard its keys and receive them all again. A node's *generation* increases on
+every restart.
 
 Invariants:
 - Keys are stored in version order. The keys newer than a version form a suffix, and any prefix of it is a valid delta.
 - A higher generation replaces the whole state. A lower generation is never merged.
 - Purging a tombstone advances `gc_version`. A peer that is behind it is reset, because it may still hold deleted keys.
-- A copy that is still catching up to its `gc_version` takes no keys from a peer that has not seen those deletions.
+- A copy takes no keys from a peer that has not seen the deletions up to the copy's `gc_version`. This also applies
+  while the copy is being refilled after a reset.
 """
 
 from __future__ import annotations

@@ -25,13 +25,13 @@ IMAGE_BYTES_MAX = 512 * 1024 * 1024
 
 
 class Counters(msgspec.Struct, frozen=True, array_like=True):
-    """The store's scalar state: applied index, revision, entry checksum, lease time and last compacted revision."""
+    """The store's scalar state."""
 
-    applied: int
+    applied: int  # the last applied log index
     revision: int
-    digest: int
-    time_us: Micros
-    compacted: int
+    digest: int  # the checksum of all applied entries
+    time_us: Micros  # the last applied timestamp, by which leases and sessions expire (see `lease_clock`)
+    compacted: int  # the last compacted revision
     dropped: int  # the number of changes that compaction has discarded
     compact_at_chars: int  # the store size, in characters, that triggers the next automatic compaction
 

@@ -215,14 +215,16 @@ Operation = Read | Submitted | WatchRequest
 # For `isinstance`, which is several times faster with a tuple than with a union.
 READS = (Get, Scan, Range, TimeToLive)
 WATCH_REQUESTS = (Watch, Acknowledge, Unwatch)
-UNTIMED = (Put, Cas, Delete, DeleteRange, Txn, Compact)
+UNTIMED = (Put, Cas, Delete, DeleteRange, Txn, Compact)  # the writes that need no timestamp
 
 # Writes whose effect depends on time. The leader wraps them in `Stamped`.
 Timed = Grant | KeepAlive | Revoke | SessionWrite
 
 
 class Stamped(msgspec.Struct, frozen=True, array_like=True, tag="at", gc=False):
-    """A write with the leader's lease time. Without a write, it only expires the leases and sessions that are due.
+    """A write with the leader's timestamp, by which leases and sessions expire (see `lease_clock`).
+
+    Without a write, it only expires the leases and sessions that are due.
 
     A time-dependent write that is not wrapped in `Stamped` uses the latest applied timestamp.
     """

@@ -55,10 +55,11 @@ from cluster.core.kv.txn import transact
 from cluster.core.kv.validation import validation_error
 from cluster.core.types import KEY_BYTES_MAX, Micros
 
+# The maximum number of keys that a reply to `TimeToLive` lists.
 LEASE_KEYS_SHOWN = 1_000
 
 
-# Every replica reports its digest (a *mark*) at each multiple of this index, so that a checker can compare them.
+# Every replica reports its digest (a *mark*) at each log index that is a multiple of this, for a checker to compare.
 MARK_EVERY = 16
 # The value of Raft's `EntryKind.COMMAND`. The store treats entries of any other kind as no-ops.
 COMMAND = 1

@@ -51,7 +51,7 @@ LEASE_TTL_MAX_US: Micros = 24 * 3_600 * SECOND
 SESSION_WINDOW = 128
 # Upper bound on revisions, ids and times, so that their sums still fit in a snapshot's integers.
 _COUNT_MAX = 1 << 62
-# A character takes at most four bytes in UTF-8.
+# The lengths, in characters, that are certain to fit the byte limits: a character takes at most four bytes in UTF-8.
 _SHORT_KEY = KEY_BYTES_MAX // 4
 _SHORT_VALUE = VALUE_BYTES_MAX // 4
 _TARGETS = ("value", "version", "create", "mod", "lease")

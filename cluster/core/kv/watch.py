@@ -1,6 +1,7 @@
 """Key-value watches: ordered, gap-free streams of the changes to a key range, with credit-based flow control.
 
-A watcher's *credit* is the number of batches that may still be sent to it. Each acknowledged batch returns one credit.
+A *batch* is one reply on the stream, with a list of changes. A watcher's *credit* is the number of batches that may
+still be sent to it. Each acknowledged batch returns one credit.
 
 Invariants:
 - A watcher receives every change in its range from its start revision on exactly once, or is cancelled with a reason.

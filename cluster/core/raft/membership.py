@@ -48,6 +48,7 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def halves(self) -> tuple[tuple[NodeId, ...], ...]:
+        """The sets of voters that each need a majority: `voters`, and also `outgoing` during joint consensus."""
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
     @property

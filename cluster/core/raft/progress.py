@@ -101,7 +101,9 @@ class Progress:
         return True
 
     def record_rejected(self, prev_index: int, seek_index: int, seq: int) -> bool:
-        """Record that the follower rejected `prev_index`. Return whether to probe again, starting at `seek_index`.
+        """Record that the follower rejected `prev_index`. Return whether to probe again.
+
+        `seek_index` is the next index to try, which the leader derives from the follower's conflict hint.
 
         In REPLICATE, any pipelined message or heartbeat above the match index can be rejected. In PROBE, only a
         rejection of the current probe counts.

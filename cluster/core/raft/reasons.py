@@ -32,15 +32,15 @@ class RoleReason(msgspec.Struct, frozen=True, array_like=True, gc=False):
 class VoteRule(StrEnum):
     """The rule that decided a vote or pre-vote. All but the first reject it."""
 
-    LOG_UP_TO_DATE = "log_up_to_date"
-    LOG_BEHIND = "log_behind"
-    ALREADY_VOTED = "already_voted"
-    LEADER_KNOWN = "leader_known"
-    TERM_STARTED = "term_started"
-    STALE_TERM = "stale_term"
-    LEADER_LEASE = "leader_lease"
-    RESTART_LEASE = "restart_lease"
-    OWN_LEASE = "own_lease"
+    LOG_UP_TO_DATE = "log_up_to_date"  # the candidate's log is at least as up to date as the voter's
+    LOG_BEHIND = "log_behind"  # the candidate's log is less up to date
+    ALREADY_VOTED = "already_voted"  # the voter has voted for another candidate in this term
+    LEADER_KNOWN = "leader_known"  # the voter already knows the leader of this term
+    TERM_STARTED = "term_started"  # a pre-vote for a term that the voter has already entered
+    STALE_TERM = "stale_term"  # the candidate's term is lower than the voter's
+    LEADER_LEASE = "leader_lease"  # the voter recently received a message from a leader
+    RESTART_LEASE = "restart_lease"  # the voter restarted recently, so a leader's lease may still be valid
+    OWN_LEASE = "own_lease"  # the voter is the leader, and a quorum responded recently
 
 
 class VoteReason(msgspec.Struct, frozen=True, array_like=True, gc=False):

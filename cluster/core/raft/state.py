@@ -230,7 +230,7 @@ class RaftState:
     # ---- reading -------------------------------------------------------------------------------------------------
 
     def quorum_contact_us(self, now: Micros) -> Micros:
-        """Return the latest time since which a quorum, including this leader, has responded."""
+        """Return the latest time T such that a quorum has responded at or after T. This leader counts as `now`."""
         return self._quorum_value(_acked_us, now)
 
     def quorum_seq(self) -> int:

@@ -21,6 +21,7 @@ from cluster.core.types import MS, NodeId
 QUEUE_MAX = 10_000
 # Delay before the first replay after startup, long enough to learn which nodes are alive.
 FIRST_REPLAY_DELAY_US = 300 * MS
+# The values of `RingstorePolicy.hints`: keep hints in memory, write them to disk, or store none.
 MEMORY = "memory"
 DURABLE = "durable"
 OFF = "off"

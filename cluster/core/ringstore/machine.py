@@ -215,7 +215,10 @@ class RingStore:
             state.persist(acknowledge, rows=((message.key, message.cells),))
 
     def _on_fetch(self, sender: NodeId, message: Fetch) -> None:
-        """Respond to a read only as a natural replica, so that a coordinator with a stale ring cannot count others."""
+        """Respond to a read only if this node is a replica of the key in the current ring.
+
+        Otherwise a coordinator with a stale ring would count a node that does not own the key.
+        """
         if self._state.node in self._state.placement.of(message.key).natural:
             self._state.send(sender, build_fetch_response(message, self._state.rows.get(message.key)))
 

@@ -21,6 +21,8 @@ import msgspec
 from cluster.core.ringstore.ring import Member, MemberStatus, Ring
 from cluster.core.types import NodeId
 
+# The members of the current ring, and those that are joining it. A FILLED node is both: it has copied its rows and
+# serves reads, but the replica that it displaces still receives writes.
 _READ_STATUSES = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
 _JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED)
 # The data centre name that matches all nodes and ignores racks, like Cassandra's SimpleStrategy.

@@ -1,6 +1,7 @@
 """Anti-entropy repair: the replicas of each range periodically compare hashes and exchange the rows that differ.
 
-A range is divided into *leaves*: buckets of rows with one hash each (see `node_state.Rows`).
+A range is divided into *leaves*: buckets of rows with one hash each (see `node_state.Rows`). A *session* is the
+repair of one range. A *round* runs one session for each range that this node coordinates.
 
 Invariants:
 - The first live replica of a range coordinates its repair. It waits for all other live replicas, so that one round
@@ -20,7 +21,7 @@ from cluster.core.ringstore.messages import DifferingRows, LeafHashes, Mutate
 from cluster.core.ringstore.node_state import LEAVES, NodeState, leaf_of
 from cluster.core.types import MS, Micros, NodeId
 
-SESSIONS_MAX = 4
+SESSIONS_MAX = 4  # concurrent sessions; the other ranges wait
 RESPONSE_TIMEOUT_US: Micros = 1_000 * MS
 # Row limit per response. At least one leaf is always sent, and the remaining leaves wait for the next round.
 ROWS_MAX = 2_000

@@ -14,7 +14,7 @@ WALL = "wall"
 NTP = "ntp"
 HYBRID = "hlc"
 CLOCKS = (WALL, NTP, HYBRID)
-AHEAD_MAX_US: Micros = 10 * SECOND
+AHEAD_MAX_US: Micros = 10 * SECOND  # a hybrid clock ignores timestamps that are further ahead of the wall clock
 
 
 class TimestampGenerator:

@@ -13,7 +13,9 @@ A rejoin:
 1. Peers reject the removed node's requests and send it its ring entry. The node stops serving.
 2. Once its status is LEFT, the node wipes its data, because rows older than the tombstone lifetime could resurrect
    deleted data.
-3. The node enters a new epoch as JOINING, streams its ranges, and becomes FILLED and then NORMAL.
+3. The node enters a new epoch as JOINING and streams its ranges.
+4. It becomes FILLED: it serves reads, while the replicas that it displaces still receive writes.
+5. Once every coordinator has had time to learn that, it becomes NORMAL.
 
 Invariants:
 - Suspicion alone removes no node, unless the injected bug `removal_on_suspicion` is enabled.

@@ -41,8 +41,8 @@ class Client:
 class Workload:
     """Generates operations and interprets their responses.
 
-    At the end of a run, a client of each node performs `final_operations`. This round is repeated until the operations
-    succeed and `has_converged` returns True, or until a deadline passes.
+    At the end of a run, a client of each node performs the *final reads* (`final_operations`). This *round* is repeated
+    until the operations succeed and `has_converged` returns True, or until a deadline passes.
     """
 
     reads_every_node: ClassVar[bool] = False  # otherwise a final round succeeds if any node completes it

@@ -18,12 +18,12 @@ _REASSIGN_PROBABILITY = 0.02
 
 @dataclass(slots=True)
 class _Consumer:
-    """One process's assignment: the next offset to poll, and the last polled offset that is not yet committed."""
+    """The logs that one client polls, and its progress in them."""
 
-    process: int
-    positions: dict[str, int]
-    uncommitted: dict[str, int] = field(default_factory=dict)
-    has_advanced: bool = True
+    process: int  # the client's process number when the logs were assigned
+    positions: dict[str, int]  # the next offset to poll, by key
+    uncommitted: dict[str, int] = field(default_factory=dict)  # the last polled offset, until it is committed
+    has_advanced: bool = True  # False if the last poll returned nothing new
 
 
 class Kafka(Workload):

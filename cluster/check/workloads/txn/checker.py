@@ -24,7 +24,8 @@ from cluster.check.workloads.txn.schedule import find_schedule
 from cluster.check.workloads.txn.transactions import parse_transactions
 from cluster.check.workloads.txn.versions import UnorderedWrites
 
-# An anomaly is prohibited by the models that prohibit this cycle. Those not listed are always prohibited.
+# Maps an anomaly to the cycle class of equal severity: a model prohibits both or neither. An anomaly that is not listed
+# is always prohibited.
 _SEVERITY = {
     "G1a": "G1c",
     "G1b": "G1c",

@@ -37,6 +37,8 @@ _VISITS_PER_VERTEX = 8
 _VISITS_RESERVE = 1_000_000
 
 Pattern = tuple[dict[int, int], ...]  # for each state, the next state by edge kind
+# The transitions of an automaton state: the edge kinds that G0 allows (`_WRITES`), and those that G1c allows
+# (`_FLOWS`). All of them lead to state 0.
 _WRITES = dict.fromkeys((WW, PROCESS, REALTIME), 0)
 _FLOWS = {**_WRITES, WR: 0}
 _G0: Pattern = (_WRITES,)
@@ -51,7 +53,10 @@ Step = tuple[int, Edge, int]  # a dependency: its source, its first edge and its
 
 
 def find_cycles(graph: Graph, order: str) -> list[Anomaly]:
-    """Return one anomaly per name, using the edges that apply under `order`. `count` is the number of components."""
+    """Return one anomaly per cycle name. Its `count` is the number of components that were given that name.
+
+    `order` selects the edges to follow besides ww, wr and rw: "" (none), "process" or "realtime".
+    """
     search = _CycleSearch(graph, KINDS_BY_ORDER[order])
     cycles: dict[str, list[list[Step]]] = {}
     for nodes in search.find_components():

@@ -1,4 +1,4 @@
-"""Checks on the versions (committed values) of one key that the list-append and rw-register analyses share."""
+"""The per-key checks that `list_append` and `rw_register` share. A *version* is a committed value of a key."""
 
 from __future__ import annotations
 
