@@ -2,7 +2,10 @@
 
 An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`).
 A built-in incident also has a row in `seed.toml`, the file of original reports (see `scenarios.original_reports`).
-Any other incident comes from a pack (see `scenarios.packs`).
+Any other incident comes from a pack, a directory outside the installation (see `scenarios.packs`). A pack is *named* if
+the user gave its path on the command line, and *configured* if it is in a configured pack directory.
+
+A slug is an incident's unique name, such as `stale-lock-holder`.
 
 Invariants:
 - The workload module and the oracle are found by directory name; this module names no incident.

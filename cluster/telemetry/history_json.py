@@ -1,7 +1,9 @@
 """Converts a history line to the JSON object that `faultline check` reads (see `cluster.check.formats.records`).
 
-This is separate from the parsers because the supervisor only writes histories, and importing the parsers would add
-about a tenth to its startup time.
+A history line (`control.HistoryLine`) records the start or the result of one client operation.
+
+This module is separate from the history parsers because the supervisor only writes histories, and importing the parsers
+would add about a tenth to its startup time.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ def to_json_record(line: HistoryLine) -> dict[str, Any]:
 
 
 def decode_json_value(line: HistoryLine) -> Any:
-    """Return the value of a line with `is_json`, or None if it has no valid one."""
+    """Decode the value of a line that stores it as JSON text (`is_json`). Return None if it is absent or invalid."""
     try:
         return msgspec.json.decode(line.value[0] or "null") if line.value else None
     except UNDECODABLE:

@@ -14,26 +14,26 @@ from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId, Role, sorted_by_number
 from cluster.telemetry import events
 
-TERM_RUNS_MAX: Final = 12
+TERM_RUNS_MAX: Final = 12  # a state summarizes the log as its newest runs of consecutive entries with one term
 
 
 class ProcessMetrics(msgspec.Struct, frozen=True):
     """The metrics that the hosting process or simulator supplies. `events.NodeState` has the same fields.
 
-    `epoch` is the start number of the process, and `sent` and `received` are counters since that start.
+    `epoch` is incremented for each process started for the node. `sent` and `received` count from that start.
     """
 
     epoch: int
-    disk_busy_us: Micros
-    fsync_us: Micros
+    disk_busy_us: Micros  # the age of the oldest write that is not durable yet; 0 when idle
+    fsync_us: Micros  # the median of recent fsync durations
     sent: int
     received: int
-    dropped: tuple[tuple[NodeId, int], ...]
-    rtt: tuple[tuple[NodeId, int], ...]
+    dropped: tuple[tuple[NodeId, int], ...]  # (peer, messages that injected faults dropped)
+    rtt: tuple[tuple[NodeId, int], ...]  # (peer, smoothed round-trip time in microseconds)
     cpu_us: Micros
     telemetry_lost: int
     skew_us: Micros
-    heartbeats: bytes = b""
+    heartbeats: bytes = b""  # the encoded heartbeat arrivals since the previous state
     gossip_bytes_sent: int = 0
 
 

@@ -1,7 +1,8 @@
 """The trace inputs and messages of user-supplied nodes, which the router observes from outside.
 
-The router sees a delivery and the receiver's later output as separate events, so each is a turn of its own (see
-`turns.Turn`). The link between the two is `MessageRecord.cause`.
+A turn (`turns.Turn`) is normally one input of a node together with the messages that the node sends in response. The
+router sees a delivery and the receiver's later output as separate events, so here each is a turn of its own. The link
+between the two is `MessageRecord.cause`.
 """
 
 from __future__ import annotations
@@ -78,7 +79,10 @@ class Delivered(msgspec.Struct, frozen=True, gc=False):
 
 
 class Emitted(msgspec.Struct, frozen=True, gc=False):
-    """A participant sent `message`, and the turn's other messages. With `is_edit`, an operator changed its body."""
+    """The input of a turn that only sends messages. `message` is the first of them; `Turn.sent` has them all.
+
+    `is_edit`: an operator changed the body of the message.
+    """
 
     message: ObservedMessage
     is_edit: bool = False

@@ -14,7 +14,7 @@ from cluster.telemetry.view import ClusterView, NodeView
 
 
 def apply_sides(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
-    """Apply new sides to the view. The drop counts restart only if the sides differ."""
+    """Return the view with the given sides. If they group the nodes differently, count drops from zero again."""
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
         return replace(view, sides=sides, nodes=_assign_sides(view.nodes, sides))
     counted = {
@@ -33,7 +33,7 @@ def _assign_sides(nodes: dict[NodeId, NodeView], sides: Sequence[Sequence[NodeId
 
 
 def dropped_between_sides(view: ClusterView) -> dict[tuple[int, int], int]:
-    """Return the nonzero drop counts by `(sender's side, receiver's side)`."""
+    """Return the nonzero drop counts by `(sender's side, receiver's side)`. A side is an index into `view.sides`."""
     totals: dict[tuple[int, int], int] = {}
     for node in view.nodes.values():
         before = dict(node.dropped_before)

@@ -30,7 +30,7 @@ from cluster.core.raft.ready import (
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry import events
 
-PHI_TENTHS_MAX: Final = 999
+PHI_TENTHS_MAX: Final = 999  # φ, the failure detector's suspicion level, is reported in tenths and capped at 99.9
 
 
 def to_telemetry_event(node: NodeId, at_us: Micros, event: ReplicaEvent) -> events.NodeEvent | None:

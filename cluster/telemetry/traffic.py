@@ -317,6 +317,6 @@ def _with_stderr(traffic: TrafficView, event: StderrLogged) -> TrafficView:
 
 
 def without_backlog(traffic: TrafficView) -> TrafficView:
-    """Keep only the last few stderr lines and messages, so that the view fits in one frame."""
+    """Keep only the last few stderr lines and messages, so that the view fits in one control protocol frame."""
     stderr = {node: lines[-10:] for node, lines in traffic.stderr.items()}
     return replace(traffic, stderr=stderr, messages=dict(list(traffic.messages.items())[-100:]))

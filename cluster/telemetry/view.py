@@ -33,7 +33,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.traffic import OWN, TrafficView
 
 LOG_LINES_MAX = 1_000
-# Short enough that the whole view fits in the one frame that an attaching client receives.
+# Short enough that the whole view fits in the single protocol frame that an attaching client receives.
 LINE_CHARS_MAX = 600
 # Kinds of lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
 # nodes suspecting each other cannot evict the partition that caused it.
@@ -65,7 +65,7 @@ class NodeView(msgspec.Struct, frozen=True):
     # From the supervisor.
     process: str = "starting"  # "starting" | "up" | "paused" | "down"
     pid: int = 0
-    epoch: int = 0  # the start number of the process
+    epoch: int = 0  # incremented for each process started for this node
     since_us: Micros = 0  # of the process state
     reason: str = msgspec.field(default="", name="why")  # the reason for the process state, for display
     side: int = 0  # 0-based side of the current partition; 0 if there is none
@@ -224,7 +224,7 @@ class HeartbeatReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The `NodeState.heartbeats` of one report, with the report's lab time. `heartbeat_reports` decodes it."""
 
     lab_us: Micros
-    epoch: int  # the start number of the reporting process
+    epoch: int  # the `NodeView.epoch` of the reporting process
     body: bytes
 
 
@@ -286,19 +286,19 @@ class ClusterView(msgspec.Struct, frozen=True):
     votes: tuple[VoteReported, ...] = ()
     verdicts: tuple[VerdictView, ...] = ()  # failure detector decisions
     rumours: tuple[Rumour, ...] = ()
-    ops: OpsCounted | None = None
-    acked: AckedCounted | None = None
+    ops: OpsCounted | None = None  # the workload's latest totals and latency
+    acked: AckedCounted | None = None  # the latest verification of the acknowledged writes
     checks: dict[str, CheckStatusChanged] = msgspec.field(
         default_factory=dict, name="lights"
     )  # the latest status of each check, by name
     log: tuple[LogLine, ...] = ()
-    log_total: int = 0
+    log_total: int = 0  # the number of lines ever logged, including those that `log` no longer holds
     series: tuple[Sample, ...] = ()
     frozen: bool = False
     clients: tuple[str, ...] = msgspec.field(default=(), name="seats")  # the names of the attached clients
     last_command: str = ""
-    last_answer: str = ""
-    last_ok: bool = True
+    last_answer: str = ""  # the response to `last_command`
+    last_ok: bool = True  # whether `last_command` succeeded
     lost: int = 0  # telemetry known to be missing
     closed: str = ""  # why the lab ended, "" while it runs
     clean: bool = True  # whether the shutdown was orderly

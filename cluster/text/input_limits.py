@@ -9,13 +9,13 @@ MIB: Final = 1024 * KIB
 
 # Files.
 SETTINGS_BYTES_MAX: Final = 64 * KIB
-# Small JSON files that faultline writes itself: saved choices, effects, group.json, version.json.
+# Small JSON files that faultline writes itself: saved UI choices, effects.json, group.json, version.json.
 STATE_BYTES_MAX: Final = 4 * MIB
-SPEC_BYTES_MAX: Final = MIB
+SPEC_BYTES_MAX: Final = MIB  # an incident spec
 SCRIPT_BYTES_MAX: Final = MIB
-DRILL_LINE_CHARS_MAX: Final = 4_096
-DRILL_BYTES_MAX: Final = 16 * MIB
-RUN_FILE_BYTES_MAX: Final = 64 * MIB
+DRILL_LINE_CHARS_MAX: Final = 4_096  # one command of a drill, typed or in a script
+DRILL_BYTES_MAX: Final = 16 * MIB  # a saved drill
+RUN_FILE_BYTES_MAX: Final = 64 * MIB  # one file in the directory of an incident run
 RUN_FILE_LINES_MAX: Final = 1_500_000
 NODE_FILE_BYTES_MAX: Final = 513 * MIB  # the largest snapshot and its header
 RECORDING_BYTES_MAX: Final = 2048 * MIB  # above the size at which a lab stops recording
@@ -25,15 +25,15 @@ HISTORY_RECORD_CHARS_MAX: Final = 4 * MIB
 HISTORY_PREAMBLE_RECORDS_MAX: Final = 100_000  # records without a process before the first operation
 
 # A history that repeats a single operation compresses about 300:1, and a run of one character about 1000:1.
-GZIP_RATIO_MAX: Final = 500
-GZIP_RATIO_EXEMPT_BYTES: Final = 16 * MIB
-PIPE_WRITER_TIMEOUT_S: Final = 3
+GZIP_RATIO_MAX: Final = 500  # decompressed size divided by compressed size
+GZIP_RATIO_EXEMPT_BYTES: Final = 16 * MIB  # the ratio is not checked up to this decompressed size
+PIPE_WRITER_TIMEOUT_S: Final = 3  # how long to wait for a named pipe to get a writer
 
 # Documents.
 NESTING_MAX: Final = 64
 NUMBER_DIGITS_MAX: Final = 40
 HISTORY_VALUE_DIGITS_MAX: Final = 4_300  # Python's default limit for converting text to an integer
-SPEC_NUMBER_MAX: Final = 2**64 - 1
+SPEC_NUMBER_MAX: Final = 2**64 - 1  # the magnitude of a number in an incident spec
 TOML_ITEMS_MAX: Final = 100_000
 JSON_ITEMS_MAX: Final = 8_000_000
 

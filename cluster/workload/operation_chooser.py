@@ -22,7 +22,7 @@ from cluster.telemetry.hot_keys import LONGEST_ERA_S, hot_key
 
 HOT_KEYS = 5
 OPERATIONS_PER_KEY = 200
-SLOTS = 4_096
+SLOTS = 4_096  # per client
 
 # Percentages of all operations.
 _READS = 45
@@ -31,7 +31,10 @@ _CAS = 10  # the rest goes to slots
 
 
 class ChosenOperation(msgspec.Struct, frozen=True):
-    """A generated operation. For a slot write, `slot` is the slot and `number` its value; otherwise `slot` is -1."""
+    """A generated operation.
+
+    For a write to a slot, `slot` is the slot's index and `number` the value written. Otherwise `slot` is -1.
+    """
 
     operation: Operation
     slot: int = -1
@@ -80,6 +83,7 @@ class OperationChooser:
 
     @property
     def slot_prefix(self) -> str:
+        """The prefix of the keys of this client's slots. It changes when the client's process restarts."""
         return f"{SLOT_PREFIX}{self._run}/{self._client}.{self._incarnation}/"
 
     def _next_slot_write(self) -> ChosenOperation:

@@ -15,7 +15,8 @@ from cluster.core.errors import ProtocolError
 from cluster.core.kv.ops import Acknowledge, Changes, Operation, Reply, Unwatch
 from cluster.core.kv.watch import CREDIT
 
-# Room for the unacknowledged batches, plus the watch confirmation, the final reply and a connection loss.
+# The limit on queued replies: the `CREDIT` batches that a node may send without an acknowledgement, plus the watch
+# confirmation, the final reply and a connection loss.
 _WAITING_MAX = CREDIT + 3
 
 

@@ -13,6 +13,8 @@
     at 40 status                         # printed, but not recorded
     batch 9 resolve                      # when the ninth batch (run of the service's workload) starts
 
+The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
+
 `console` performs the parsed actions, and `queries` handles read-only commands such as `log`. All errors in a script
 are reported together, each with its location, before the drill starts.
 """
@@ -288,9 +290,10 @@ def _match_text(phrase: str, choices: Sequence[Choice]) -> list[Choice]:
 
 
 def _match_former_wordings(phrase: str, choices: Sequence[Choice]) -> Iterator[list[Choice]]:
-    """Yield the matches in each generation of wordings, oldest first: a phrase was unique only within its own.
+    """Yield one list of the choices that contain `phrase` for each earlier version of the wordings, oldest first.
 
-    In a generation in which a choice was not reworded, it has its current text.
+    The versions are searched separately, because a script's phrase is unique only in the version that it was written
+    for. A choice with no former wording for a version is matched by its current text.
     """
     for generation in range(max((len(choice.formerly) for choice in choices), default=0)):
         wordings = [(*choice.formerly[generation:], choice.text)[0] for choice in choices]

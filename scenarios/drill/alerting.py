@@ -2,6 +2,7 @@
 
 The rules are evaluated against the records of the running batch (one run of the service's workload) as they are
 written. Baseline batches, which run before the incident starts, supply the normal values that some rules compare with.
+The later batches are called affected.
 """
 
 from __future__ import annotations

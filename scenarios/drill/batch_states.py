@@ -1,4 +1,7 @@
-"""Converts the batches of a drill session to the form in which the trainee sees them."""
+"""Converts the batches of a drill session to the form in which the trainee sees them.
+
+A batch is one run of the service's workload. The trainee sees its number, its `BatchState`, and its logs and metrics.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from scenarios.drill.trends import BatchState, ObservedBatch
 
 
 def batch_state(result: BatchResult) -> BatchState:
-    """Classify a completed batch for display."""
+    """Return `UNSCORED` for an invalid result, else `CLEAN` or `IMPACTED` by whether customers were affected."""
     if result.invalid:
         return BatchState.UNSCORED
     return BatchState.CLEAN if result.clean else BatchState.IMPACTED

@@ -47,10 +47,15 @@ def checkpointing(
     trainee: str = "",
     result_file: str = "",
 ) -> Iterator[Path | None]:
-    """Write a checkpoint after each drill event and yield its path. `resumed` is the checkpoint being resumed.
+    """Write a checkpoint after each drill event and yield its path, or yield None if `folder` is None.
 
     The file is removed on normal exit and on ctrl+c. Other exits look like a lost terminal, so a caller that quits
     in another way must remove the file itself.
+
+    Args:
+        blind: Whether the incident's name is hidden from the trainee until the debrief.
+        resumed: The checkpoint of the drill that is being resumed, if any.
+        result_file: Where the trainee asked for a copy of the result, or "".
     """
     if folder is None:
         yield None

@@ -1,5 +1,8 @@
 """Compares the results of several people, and finds the weak areas of each person and of the team.
 
+A part is one component of a drill's score, such as diagnosis or evidence. A family is a group of incidents on one
+topic.
+
 Invariants:
 - An average covers one version of the scoring rules.
 - An average omits the drills that `exclusion_reason` rejects.
@@ -36,8 +39,11 @@ class Summary(msgspec.Struct, frozen=True):
 
     Attributes:
         name: The person; empty for the team.
+        recovered: The number of drills in which the service recovered.
+        diagnosed: The number of drills with a correct diagnosis.
         ack_s: The median time to acknowledge, of the drills with an acknowledgement.
         mitigate_s: The median time to mitigate, of the drills that recovered.
+        part_percents: The mean percentage for each part, by display name.
         weak_parts: The parts below `WEAK_PERCENT`, weakest first.
         deductions: The most frequent reasons for lost points.
         weak_families: The incident families whose mean score is below `WEAK_PERCENT`, weakest first.
@@ -60,6 +66,7 @@ class Comparison(msgspec.Struct, frozen=True):
     """The summaries of the drills under one version of the rules.
 
     Attributes:
+        rules: The version of the scoring rules.
         people: Ordered by mean score, highest first.
         same_drills: Whether everybody ran the same incidents, seeds and levels.
     """

@@ -2,8 +2,12 @@
 
 Numbers come from the drill's log and score, and explanations from the incident spec.
 
-A batch is one run of the service's workload; it is clean if it had no violations and served enough requests. A release
-is a setting change that the trainee did not make. The served share is the completed work relative to the fixed variant.
+Terms:
+- A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
+- A release is a setting change that the trainee did not make.
+- The served share is the completed work relative to the fixed variant.
+- A pin is a log line or log file that the trainee marked as evidence.
+- The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
 """
 
 from __future__ import annotations
@@ -60,7 +64,12 @@ _ASSESSMENT_TEXTS = {
 
 
 class ReleaseEvent(NamedTuple):
-    """Settings that were released together. `is_unrelated` marks those that were measured to have no effect."""
+    """Settings that were released together.
+
+    Attributes:
+        is_trigger: Whether they started the incident.
+        is_unrelated: Whether they are decoys: changes that were measured to have no effect.
+    """
 
     at_s: float
     settings: tuple[str, ...]

@@ -1,7 +1,8 @@
 """The interface between a drill session and the service that the trainee operates.
 
 A drill consists of batches: periods of the service's workload that are scored separately. `IncidentDriver` runs the
-incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed time per batch.
+incident once per batch. `LabDriver` observes one long-lived Raft cluster for a fixed time per batch. An affected batch
+is one that runs after the incident has started.
 
 Invariant: a driver pages the trainee only when an alert rule fires on measured values, never on a schedule.
 """

@@ -62,7 +62,14 @@ def create_session(
     backends: Mapping[str, tuple[str, ...]],
     listener: Listener,
 ) -> DrillSession:
-    """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`."""
+    """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`.
+
+    Args:
+        script: The trainee's scripted actions, if any.
+        runs: The directory under which each run of the incident keeps its files.
+        scale: The time scale, by which all durations are multiplied.
+        backends: The URLs of external servers, by backend name.
+    """
     journal = Journal(listener)
     measured = None if spec.slug == faults.LAB else load_shipped(spec.slug)
     driver: Driver

@@ -1,5 +1,11 @@
 """What the records of a batch really show: the facts against which a drill's diagnosis and evidence are scored.
 
+Terms:
+- A batch is one run of the service's workload.
+- The detail question asks the trainee for a fact that only the logs show, such as the affected node or order. A detail
+  is one correct answer.
+- A release is a setting change that the trainee did not make.
+
 Invariant: the trainee sees none of this before the debrief.
 """
 
@@ -39,7 +45,12 @@ class InjectedFault(msgspec.Struct, frozen=True):
 
 
 class EvidenceExample(msgspec.Struct, frozen=True):
-    """The earliest log line that one `[[drill.evidence]]` table selects, and what it shows."""
+    """The earliest log line of one kind of evidence, such as one `[[drill.evidence]]` table of the incident spec.
+
+    Attributes:
+        number: The line's 1-based position in the log file `file`.
+        shows: Text that explains what the line shows about the incident.
+    """
 
     file: str
     number: int

@@ -1,5 +1,7 @@
 """Expresses the customer impact of a drill's batches in the incident's business unit, such as "orders charged twice".
 
+A batch is one run of the service's workload. It is clean if it had no violations and served enough requests.
+
 Invariant: violations are never converted to the business unit. If a drill's batches were saved without a count in that
 unit, the impact is reported in violations.
 """

@@ -4,7 +4,7 @@ Each batch of the drill is one run of the incident, checked by its oracle. Basel
 starts, and affected batches after it.
 
 Invariants:
-- A live setting changes immediately; any other setting changes with the next batch.
+- A setting that the spec marks as live changes during the running batch; any other changes with the next batch.
 - A run that ends without a verdict (`LostRun`) invalidates its batch but does not end the drill.
 """
 
@@ -50,7 +50,10 @@ def baseline_omissions(spec: IncidentSpec) -> tuple[str, ...]:
 
 
 class IncidentDriver:
-    """A `Driver` that starts one run per batch, under the directory `runs`. `scale` and `backends` apply to each."""
+    """A `Driver` that starts one run per batch, under the directory `runs`.
+
+    Every run uses the time scale `scale`, and the external servers whose URLs `backends` holds by backend name.
+    """
 
     def __init__(
         self,

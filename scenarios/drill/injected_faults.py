@@ -15,8 +15,8 @@ from scenarios.spec.faults import LINK_FAULTS, RESPONSE_FAULTS, Fault
 from scenarios.spec.links import crossing_pairs, parse_link_target
 from scenarios.spec.parts import duration_ms
 
-INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")
-_SIMULTANEOUS_MS = 100
+INTERRUPTING_FAULTS = ("pause", "kill", "term", "restart")  # the values of `Fault.do` that interrupt a process
+_SIMULTANEOUS_MS = 100  # faults on several processes that start within this time are described as simultaneous
 _NAMES_SHOWN_MAX = 8
 
 

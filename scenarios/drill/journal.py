@@ -1,7 +1,10 @@
 """The shared state of a running drill: its clock, the current batch and everything that has happened so far.
 
-A batch is one run of the service's workload. The session, the `Driver` that runs the batches, and the `Console` that
-performs the trainee's actions all use the same `Journal`.
+A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
+no violations and served enough requests.
+
+The session, the `Driver` that runs the batches, and the `Console` that performs the trainee's actions all use the same
+`Journal`.
 """
 
 from __future__ import annotations
@@ -51,7 +54,7 @@ class Journal:
         return round(time.monotonic() - self._began_s, 3)
 
     def set_paused(self, paused: bool) -> None:
-        """Stop (True) or restart (False) the scoring clock. `now_s` keeps running."""
+        """Stop (True) or restart (False) the scoring clock, which measures response times. `now_s` keeps running."""
         self._pauses = [*self.pauses]
         self._paused_since_s = self.now_s() if paused else None
 

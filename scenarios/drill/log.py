@@ -18,7 +18,7 @@ from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
 
 RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
-INVALID_SHARE_MAX = 1 / 3
+INVALID_SHARE_MAX = 1 / 3  # a drill has no score if a larger share of its batches has an invalid result
 SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
 _FREE_TEXT_VERBS = (Verb.DIAGNOSE, Verb.NOTE, Verb.HINT, Verb.DETAIL, Verb.UPDATE)
 
@@ -142,7 +142,8 @@ class Rubric(msgspec.Struct, frozen=True):
     Attributes:
         ack_target_s: The incident's target time to acknowledge, before `DrillLog.target_multiplier` is applied.
         recovery_target_s: The incident's target time to recover, also before the multiplier is applied.
-        detail_question: The question that completes the diagnosis; empty if this drill asks none.
+        detail_question: The question that completes the diagnosis, about a fact that only the logs show, such as the
+            affected node. Empty if this drill asks none.
         fixes: The known sets of changes that fix the incident.
         helpful: The changes that are known to reduce the impact, belong to a fix or complete an action item.
         harmful: The changes that were measured to increase the impact when made alone.

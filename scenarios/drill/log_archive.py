@@ -1,4 +1,4 @@
-"""Keeps the logs of a drill's completed batches, so that they can be searched.
+"""Keeps the logs of a drill's completed batches (runs of the service's workload), so that they can be searched.
 
 Invariant: each batch's log is kept compressed, and a search decodes one batch at a time.
 """

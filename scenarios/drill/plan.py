@@ -67,7 +67,7 @@ class Level(msgspec.Struct, frozen=True):
     max_releases: int
 
 
-DETAIL_LEVEL_MIN = 2  # the lowest level at which a diagnosis includes the detail
+DETAIL_LEVEL_MIN = 2  # from this level on, the trainee must also name a fact from the logs, such as the affected node
 LEVELS = {1: Level(30.0, 24, 5, 1.5, 0), 2: Level(20.0, 30, 8, 1.0, 1), 3: Level(15.0, 36, 8, 0.75, 2)}
 
 
@@ -191,7 +191,7 @@ def shuffle_choices(
 ) -> tuple[tuple[Choice, ...], tuple[Choice, ...]]:
     """Shuffle the choices and those of earlier faultline versions with the same permutation.
 
-    Both start with the true root cause, which therefore keeps the letter that it had in earlier releases.
+    Both start with the true root cause, which therefore keeps the letter that it had in those versions.
     """
     order = list(range(len(choices)))
     rng.shuffle(order)

@@ -1,4 +1,7 @@
-"""Formats the output of a drill's read-only commands (`metrics`, `log`, `find` and so on), and holds their help."""
+"""Formats the output of a drill's read-only commands (`metrics`, `log`, `find` and so on), and holds their help.
+
+A batch is one run of the service's workload. A signal is a service-level metric, such as traffic or p99 latency.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +19,8 @@ from scenarios.drill.trends import BatchState, ObservedBatch, event_trends, form
 from scenarios.spec.drill import ServiceOverview
 from scenarios.spec.model import SettingSpec
 
-LINES_MAX = 20
-BATCH_COLUMNS_MAX = 4
+LINES_MAX = 20  # the log lines or metric rows that one command prints
+BATCH_COLUMNS_MAX = 4  # the recent batches that the metrics table shows
 _COLUMN_CHARS = 9
 _TABLE_CHARS = 73  # 80 columns without the indent and the mark after a row
 HELP = f"""\

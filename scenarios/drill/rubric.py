@@ -1,4 +1,9 @@
-"""Builds the `Rubric` of an incident drill from the incident's spec and its measured effects."""
+"""Builds the `Rubric` of an incident drill from the incident's spec and its measured effects.
+
+A rubric holds what the scoring rules need to know about the incident: its target times, and which setting changes fix
+it, help, harm or do nothing. The effects are the measured results of each setting change (see
+`scenarios.drill.effects`).
+"""
 
 from __future__ import annotations
 

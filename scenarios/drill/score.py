@@ -1,4 +1,11 @@
-"""The graded result of a drill: its points per part, its response times and the reason for each lost point."""
+"""The graded result of a drill: its points per part, its response times and the reason for each lost point.
+
+Terms:
+- "Rules 1" and "rules 2" are the versions of the scoring rules (see `scenarios.drill.rules`).
+- A batch is one run of the service's workload. It is preventable if it started after the time that the rules allow the
+  trainee to respond.
+- The detail question asks the trainee for a fact that only the logs show, such as the affected node or order.
+"""
 
 from __future__ import annotations
 

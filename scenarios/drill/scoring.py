@@ -1,5 +1,7 @@
 """Scores a drill by the version of the rules that its log names, and exports the types of the log and the score.
 
+A batch is one run of the service's workload; it is affected if it ran after the incident started.
+
 Invariants:
 - The score is a pure function of the log (under rules 1, also of the incident's target times).
 - A batch without a valid result is not scored. If more than a third of the batches have none, there is no score.

@@ -1,4 +1,4 @@
-"""The result of a search across the batches of a drill. It holds at most `MATCHES_MAX` lines."""
+"""The result of a search across the logs of a drill's batches (runs of the service's workload)."""
 
 from __future__ import annotations
 

@@ -116,7 +116,7 @@ class LeaderRequest:
 
 
 def encode_order(command: LeaderCommand) -> tuple[str, str]:
-    """Return the verb and the argument of the node order for a resolved command."""
+    """Return the verb and the argument to send to the leader for a resolved command, such as ("remove", "n4 n5")."""
     match command:
         case model.Transfer(targets=targets):
             return "transfer", targets[0]

@@ -21,11 +21,11 @@ from typing import Any
 from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
 
 CLIENTS = ("visitors", "partners", "abusers", "again")  # client processes; "again" is the visitors' second visit
-LIMIT = 100
+LIMIT = 100  # requests per IP address per window
 MAX_WINDOWS = 2  # a run can span two rate-limit windows
-PARTNER_QUOTA = 1_000
+PARTNER_QUOTA = 1_000  # replaces `LIMIT` for a partner
 VISITOR_REQUESTS_MAX = 20
-ALARM_THRESHOLD = LIMIT - VISITOR_REQUESTS_MAX
+ALARM_THRESHOLD = LIMIT - VISITOR_REQUESTS_MAX  # if the sketch can overcount by more, the edge's alarm is due
 
 
 def judge(records: Records, params: RunParams) -> OracleResult:

@@ -23,7 +23,7 @@ from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, 
 
 LIMIT = 1_000
 GATEWAYS = 5
-NO_TTL = -1
+NO_TTL = -1  # the remaining time that Redis reports for a key that never expires
 # Check a slightly shorter window, because the delay between admission and arrival varies.
 WINDOW_FRACTION = 0.9
 

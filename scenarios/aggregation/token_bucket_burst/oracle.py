@@ -4,7 +4,7 @@ Part of the token-bucket-burst incident, in which an oversized token bucket admi
 service.
 
 The user mallory goes idle and then sends a burst, and the user carol sends steadily. The run is six times faster than
-the original report; durations in this module are in seconds of the report.
+the incident that it reproduces. Durations in this module are in simulated seconds, each a sixth of a real second.
 
 Violations: arrivals at the fraud service exceed a burst of 200 plus 100 per second (whatever the gateway's settings), a
 payment is dropped unchecked, or more than 5% of carol's requests are rejected.
@@ -19,12 +19,12 @@ from collections.abc import Iterator
 
 from scenarios.records import Evidence, Line, OracleResult, Records, RunParams, arrived_exactly_once
 
-SECOND_NS = 1e9 / 6  # one second of the incident report; the run is six times faster
+SECOND_NS = 1e9 / 6  # the real duration of one simulated second
 MAX_BURST = 200
 RATE_PER_SECOND = 100
 IDLE_SECONDS = 60
-MAX_BURST_SECONDS = 30  # maximum duration of the burst, in report seconds
-# On a busy machine, requests admitted over half a second of real time (3 report seconds) may arrive together.
+MAX_BURST_SECONDS = 30  # maximum duration of the burst, in simulated seconds
+# On a busy machine, requests admitted over half a second of real time (3 simulated seconds) may arrive together.
 ARRIVAL_JITTER_SECONDS = 3
 MAX_REJECTED_FRACTION = 0.05  # tolerated share of rejected requests for a steady user
 

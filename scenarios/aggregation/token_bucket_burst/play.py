@@ -16,7 +16,11 @@ from scenarios.metamorphic import MetamorphicCase
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """Return the users. In unscaled time, mallory sends 50/s for 12 s before going idle, and carol 30/s for 84 s."""
+    """Return each user's number of `requests`, and how many of those form the final `burst`.
+
+    In simulated time, which runs six times faster than real time, mallory sends 50 requests per second for 12 s before
+    going idle, and carol sends 30 per second for 84 s.
+    """
     return [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
 
 

@@ -2,6 +2,8 @@
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 
+An order's receipt is a key that marks the order as sold.
+
 Invariants:
 - The count and the order's receipt change in one transaction, so an order can be retried safely.
 - Without a quorum, a shop can neither sell nor read the stock.
@@ -44,7 +46,7 @@ class RaftInventory:
         return True
 
     async def read_stock(self) -> dict[str, Any]:
-        """Return the current stock. Every read is up to date, so each one counts as a sync."""
+        """Return the fields of `shop.Inventory.read_stock`. A read is never stale, so `exchanges` counts the reads."""
         entry = await self._kv.get(self._stock_key)
         assert entry is not None
         self._reads += 1

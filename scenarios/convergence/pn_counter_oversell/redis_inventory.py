@@ -2,6 +2,8 @@
 
 Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
 
+An order's receipt is a key that marks the order as sold.
+
 Invariants:
 - The count and the order's receipt change atomically, so an order can be retried safely.
 - A shop that cannot reach Redis sells nothing. The count is not replicated and is lost with the server.
@@ -55,7 +57,7 @@ class RedisInventory:
             raise OutcomeUnknown(f"no response from Redis: {error}") from None
 
     async def read_stock(self) -> dict[str, Any]:
-        """Return the current stock. Every read is up to date, so each one counts as a sync."""
+        """Return the fields of `shop.Inventory.read_stock`. A read is never stale, so `exchanges` counts the reads."""
         try:
             async with asyncio.timeout(self._timeout_s):
                 remaining = int(await self._redis.get(self._stock_key) or 0)

@@ -1,4 +1,8 @@
-"""The facts against which a lab drill is scored: the log lines that show its fault, and the operations that fix it."""
+"""The facts against which a lab drill is scored: the log lines that show its fault, and the operations that fix it.
+
+In the lab drill, the trainee diagnoses an undisclosed fault in a five-node Raft cluster. A batch is a fixed period of
+the cluster's operation; it is affected if the fault has been injected.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from scenarios.drill.observations import BatchObservation, ObservedLine
 from scenarios.drill.rubric import build_rubric
 
 # The lowest values of the sampled metrics that a healthy cluster does not reach.
-LAG_MIN = 20
+LAG_MIN = 20  # replication lag, in log entries
 DISK_LATENCY_MIN_MS = 250
 RTT_MIN_MS = 50
 

@@ -1,5 +1,8 @@
 """The action items of a post-mortem, from the incident spec and the settings in effect when the drill ended.
 
+The responder is the drill's trainee. A release is a setting change that the trainee did not make. A decoy is a release
+that is unrelated to the incident.
+
 Invariants:
 - An item is done exactly if all of its settings were in effect at the end.
 - A setting that an item recommends is not listed again, neither as applied nor as one to revert.

@@ -238,7 +238,10 @@ def _root_cause(facts: IncidentFacts) -> Iterator[str]:
 
 
 def _describe_detail(facts: IncidentFacts) -> str:
-    """Answer the detail question. If the answer differs between batches, give that of the first one."""
+    """Answer the drill's detail question, which asks for a fact from the logs, such as the affected node.
+
+    If the answer differs between batches (runs of the service's workload), give that of the first one.
+    """
     question, mark, _ = facts.log.rubric.detail_question.partition("?")  # drop instructions for the trainee
     batches = [batch for batch in facts.log.batches if batch.affected and batch.truth.details]
     if len({frozenset(batch.truth.details) for batch in batches}) > 1:

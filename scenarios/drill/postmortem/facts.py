@@ -1,4 +1,8 @@
-"""The moments and quantities of a drill that several sections of its post-mortem state, each computed once."""
+"""The moments and quantities of a drill that several sections of its post-mortem state, each computed once.
+
+A batch is one run of the service's workload. It is clean if it had no violations and served enough requests. The
+responder is the drill's trainee.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The timeline of a post-mortem: releases, faults, alerts, the response, and runs of similar batches, as plain text."""
+"""The timeline of a post-mortem: releases, faults, alerts, the response, and the batches' results, as plain text.
+
+A batch is one run of the service's workload. A release is a setting change that the trainee did not make. The trainee
+is called the responder.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +67,7 @@ def _fault_events(facts: IncidentFacts) -> Iterator[Event]:
 
 
 def _batch_events(facts: IncidentFacts) -> Iterator[Event]:
-    """Yield one event for each run of batches with the same state and no change by the responder in between."""
+    """Yield one event for each series of consecutive batches with the same state and no change by the responder."""
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
     def similarity(batch: BatchResult) -> tuple[bool, bool, bool, int]:

@@ -3,6 +3,9 @@
 A change is `SETTING=VALUE` or `restart=PROCESS`. It is judged by the incident's measured effects (`Rubric`) and, where
 those say nothing, by the batches before and after it. A change that may have contributed to the recovery is never
 called needless.
+
+A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
+no violations and served enough requests. An impacted batch is one that is not clean.
 """
 
 from __future__ import annotations

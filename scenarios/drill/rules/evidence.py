@@ -1,6 +1,7 @@
 """Scores the evidence of a drill under version 2 of the scoring rules.
 
-A pin is a log line or log file that the trainee marked as evidence. Precision is the share of pins that are relevant.
+A pin is a log line or log file that the trainee marked as evidence. It is relevant if it shows the incident's root
+cause or impact. Precision is the share of pins that are relevant.
 """
 
 from __future__ import annotations

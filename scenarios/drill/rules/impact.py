@@ -1,5 +1,8 @@
 """Measures the customer impact of a drill under version 2 of the scoring rules.
 
+A batch is one run of the service's workload. It is affected if it ran after the incident started, and clean if it had
+no violations and served enough requests.
+
 The investigation time is the trainee's target time to mitigate (`Targets.recovery_s`). Batches that start after it are
 called preventable, and their impact costs points.
 """

@@ -9,6 +9,7 @@ from scenarios.drill.actions import Verb
 from scenarios.drill.log import DrillLog, is_resolve_accepted
 from scenarios.drill.score import HINT_COST, AssessedChange, Assessment, Deduction, Reason
 
+# The points subtracted per occurrence.
 COSTS = {
     Reason.NEEDLESS_CHANGE: 4,
     Reason.HARMFUL_CHANGE: 8,
@@ -18,7 +19,7 @@ COSTS = {
     Reason.PREMATURE_RESOLVE: 5,
     Reason.HINT: HINT_COST,
 }
-FREE_DIAGNOSIS_CHANGES = 2
+FREE_DIAGNOSIS_CHANGES = 2  # how often the trainee may switch to another root cause without a penalty
 
 
 def list_penalties(log: DrillLog, changes: Sequence[AssessedChange]) -> list[Deduction]:

@@ -1,6 +1,8 @@
 """Scoring rules 1, which apply to drills saved by earlier releases. Do not change them: saved drills keep their scores.
 
 The score has five parts: customer impact, recovery, diagnosis, evidence and acknowledgement of the page.
+
+A batch is one run of the service's workload; it is affected if it ran after the incident started.
 """
 
 from __future__ import annotations

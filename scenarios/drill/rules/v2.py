@@ -3,6 +3,11 @@
 A drill starts with 100 points, and every loss is a `Deduction`. A shortfall reduces one part of the score, and a
 penalty reduces the total. `docs/drill-scoring.md` states the rules for trainees.
 
+Terms:
+- A batch is one run of the service's workload.
+- A pin is a log line or log file that the trainee marked as evidence.
+- The detail is the answer to a question about a fact that only the logs show, such as the affected node or order.
+
 Invariant: the score depends only on the log. Once released, these rules do not change; a change needs a new version.
 """
 
