@@ -16,8 +16,9 @@ from msgspec.structs import replace
 HOME_SCREEN = "live"
 
 # A span is a piece of text and its style name, such as "leader" or "dim" (see `tui.widgets.drawing.glyphs`).
-# A row is one screen line of spans. Rows are hashable, so that they can be cache keys.
+# A piece of text and its style name, such as ("FAIL", "bad").
 Span = tuple[str, str]
+# One screen line. Rows are hashable, so that they can be cache keys.
 Row = tuple[Span, ...]
 
 # The length of the command history.

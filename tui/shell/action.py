@@ -13,7 +13,8 @@ import msgspec
 from cluster.commands import BY_NAME, verb_at
 from tui.state import UiState
 
-# The danger level of actions that remain available while the keyboard is disarmed.
+# A *danger level* (`Verb.danger`) says how much harm a command can do: "none", "reversible", "residue" (in-memory state
+# is lost) or "data". Actions of this level remain available while the keyboard is disarmed.
 SAFE = "none"
 # The group of the actions that open a screen. Such an action has the name of its screen.
 TAB_GROUP = "screens"
@@ -57,7 +58,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def verb(self) -> str:
-        """The name under which the action's command is stored (`Verb.verb`), or "" if it sends no command."""
+        """The stable name of the command's verb (`Verb.verb`), such as "cut", or "" if the action sends no command."""
         verb = verb_at(self.command)
         return verb.verb if verb is not None else ""
 

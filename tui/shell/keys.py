@@ -18,10 +18,11 @@ from tui.shell.action import TAB_GROUP, Action
 from tui.state import UiState
 
 SHELL_SCOPES = frozenset({"global", "general", "rows", "panes", "present", "tabs"})
+# The help heading of each action group.
 TOPICS = {TAB_GROUP: "Screens", "target": "Select", "look": "View", "tool": "General"}
 # A footer key of this priority is shown only if all other keys and the group separators fit.
 LOWEST_PRIORITY = 10
-# The last group of a typical footer.
+# The last group of keys in a typical footer: action names and their priorities. A narrow footer keeps low numbers.
 GENERAL_KEYS = {"copy-row": LOWEST_PRIORITY, "next-pane": 8, "zoom": 8, "help": 0, "quit": 1}
 
 ACTIONS = (

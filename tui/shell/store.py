@@ -49,7 +49,7 @@ class CommandResponse(msgspec.Struct, frozen=True):
         message: The text of the response.
         undoable: Whether the command started a fault that the undo key can end.
         informative: Whether the response is worth showing even on success, as for a read.
-        names_command: Whether a successful response repeats the command, so that it is shown alone.
+        names_command: Whether a successful `message` already names the command, so that `line` omits `command`.
     """
 
     command: str

@@ -13,7 +13,7 @@ from cluster.telemetry.events import NodeState, TermRun
 from tui.state import Span
 
 TERM_STYLES = 6
-COMMIT_MARK = ("┃", "|")
+COMMIT_MARK = ("┃", "|")  # drawn after the last committed entry: (Unicode, ASCII)
 
 
 def term_style(term: int) -> str:

@@ -1,5 +1,7 @@
 """`RowPane`: the widget that displays rows of styled text and repaints only those that changed.
 
+A *strip* (`Strip`) is Textual's type for one rendered line.
+
 Invariants:
 - Rendered lines are cached by row content, so a row that moves is not rendered again. All changes share one refresh.
 - Styles are resolved once per theme and name. Nothing is parsed while painting.

@@ -54,7 +54,10 @@ def measure_scale(share_needed: float = 0.0) -> int:
 
 
 def measure_uncapped_scale(share_needed: float = 0.0) -> int:
-    """Like `measure_scale`, but not capped at 8, for checking whether an already large scale is enough."""
+    """Measure the machine's load and return the scale that it requires: 1, 2, 4, 8 or 16.
+
+    Unlike `measure_scale`, the result can exceed `_SCALE_MAX`, so it shows whether an already large scale is enough.
+    """
     return scale_needed(measure_wakeup_latency_ms(), measure_core_share(), share_needed)
 
 

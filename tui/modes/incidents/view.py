@@ -84,8 +84,9 @@ class SettingInfo(msgspec.Struct, frozen=True):
     def values_after(self, current: str, tried: str = "") -> tuple[str, ...]:
         """Return all values in the order in which the `t` key cycles through them, starting after `current`.
 
-        `tried` is the value that the previous run used. The fixed value directly follows it in the cycle, so that one
-        key press selects the fix. If `tried` is empty or is the fixed value, the fixed value follows the broken value.
+        The cycle is arranged so that one key press selects the fix: the fixed value comes directly after `tried`, the
+        value that the previous run used. If `tried` is empty or is the fixed value, the fixed value comes after the
+        broken value.
         """
         first = (tried,) if tried in self.values and tried != self.fixed else (self.broken,)
         values = tuple(dict.fromkeys((*first, self.fixed, *self.values)))
@@ -336,10 +337,10 @@ class IncidentView(ModeView, frozen=True):
         return next(seeds, 0)
 
     def manual_partial_fix(self, side: str, setting_name: str) -> dict[str, str]:
-        """Return the settings of the minimal fix that were applied during a side's finished manual run.
+        """Return the settings that carry over to a side's next run when the user changes `setting_name`.
 
-        The user is about to change `setting_name`. If it also belongs to the fix, the returned settings carry over to
-        the next run.
+        The result has the settings of the minimal fix that the side's finished manual run used, so that the user can
+        complete that fix. It is empty if `setting_name` is not part of the fix, or if the side already has overrides.
         """
         run = self.runs.get(side)
         minimal_fix = (

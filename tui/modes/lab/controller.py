@@ -49,8 +49,9 @@ from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PauseProm
 from tui.shell.verbs import find_verb
 from tui.state import PreviewLine, Prompt, UiState, hints
 
-# Panes that list the log, and screens on which nothing else is scrolled.
+# The panes that list the event log.
 LOG_PANES = frozenset({"events", "journal"})
+# The screens on which scrolling always moves the event log, whichever pane has the focus.
 LOG_SCREENS = frozenset({"live", "faults"})
 PLAYBACK_PERIOD_S = 0.25
 DEBUGGER_QUERY_HINT = (
@@ -427,7 +428,10 @@ class CheckedCommand(NamedTuple):
 
 
 def check_command(text: str, roster: Roster, dialect: Dialect = LAB) -> CheckedCommand:
-    """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
+    """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid.
+
+    `roster` is a snapshot of the nodes, roles and faults. `dialect` defines the valid targets and settings.
+    """
     command = parse(text, dialect)
     # The commands for single messages are not in the table. Like link faults, they need an armed keyboard.
     danger = BY_NAME[command.verb].danger if command.verb in BY_NAME else "reversible"

@@ -16,7 +16,7 @@ SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 # The "detector" scope has the keys that exist only on the Phi screen.
 DETECTOR_SCOPES = SCOPES | {"detector"}
 
-# Action name -> priority, for each group of the key row. Lower numbers are kept first in a narrow row.
+# The footer's groups of keys. Each maps action names to priorities; a narrow footer keeps the lowest numbers.
 _FOOTER_GROUPS: tuple[dict[str, int], ...] = (
     {
         "cut": 1,
@@ -663,7 +663,7 @@ def find_choice(menu: str, key: str) -> Choice | None:
 
 
 def footer(ui: UiState) -> Footer:
-    """Return the key row of the current screen."""
+    """Return the keys that the footer lists on the current screen."""
     # A recording accepts no commands.
     hidden = ("mark", "command") if ui.mode == "REPLAY" else ()
     groups = _DETECTOR_FOOTER_GROUPS if ui.screen == "detector" else _FOOTER_GROUPS

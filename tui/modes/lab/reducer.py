@@ -12,8 +12,8 @@ from tui.modes.lab.state import LabState
 from tui.shell.reducer import ModeChange
 from tui.state import StatusText, UiState
 
-ORDERS = ("side", "id", "commit")
-LAYOUTS = ("ring", "grid")
+ORDERS = ("side", "id", "commit")  # node sort orders: by partition side, node number or commit index
+LAYOUTS = ("ring", "grid")  # arrangements of the nodes in the TOPOLOGY pane
 
 
 class CursorMoved(ModeChange, frozen=True):

@@ -12,11 +12,13 @@ from tui.shell.keys import GENERAL_KEYS
 from tui.shell.mode import Footer
 from tui.state import UiState
 
+# The names of the built-in lab's actions that also apply to user-supplied nodes.
 _SHARED = (
     *("cut", "isolate", "pause", "crash", "degrade", "restart", "heal", "heal-all", "undo", "repeat"),
     *("workload", "freeze", "to-leader", "arm", "mark", "filter", "inspect", "live", "faults"),
     *("command", "look-command"),
 )
+# Help texts that replace the built-in lab's, by action name.
 _DESCRIPTIONS = {
     "restart": "Restart the target. It receives init again, and keeps its data directory.",
     "freeze": "Freeze all nodes, clients and messages. Press again to resume. "
@@ -34,7 +36,7 @@ _FOOTER_GROUPS = (
 
 
 def redescribe(actions: Iterable[Action], descriptions: Mapping[str, str]) -> list[Action]:
-    """Return `actions` with the help texts replaced that `descriptions` has, by action name."""
+    """Return `actions` with new help texts from `descriptions`, by action name. Unlisted actions keep theirs."""
     return [replace(action, description=descriptions.get(action.name, action.description)) for action in actions]
 
 

@@ -14,9 +14,9 @@ from tui.tools.bench.process_tree import DashboardProcesses, cpu_percent_by_role
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.terminal import ScreenCondition, Terminal
 
-SETTLE_S = 1.0
-THINK_S = 0.2
-FEW_ROWS = 4
+SETTLE_S = 1.0  # the wait for the screen to settle before a phase
+THINK_S = 0.2  # the pause between key presses
+FEW_ROWS = 4  # how far the cursor moves down from the first row before keys are timed
 # A typical keyboard repeat rate.
 REPEATS_PER_S = 30
 DOWN = "\x1b[B"
@@ -24,7 +24,7 @@ UP = "\x1b[A"
 HOME = "\x1b[H"
 END = "\x1b[F"
 ENTER = "\r"
-KEY_HELD = "4 time, ↓ held"
+KEY_HELD = "4 time, ↓ held"  # the report's label for the phase in which an arrow key is held down
 _MESSAGE = re.compile(r"message (m\d+)")
 
 

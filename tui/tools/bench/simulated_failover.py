@@ -15,7 +15,7 @@ from cluster.sim.world import World
 
 # Election timeout ranges in ms, from figure 16 of the Raft paper.
 TIMEOUT_RANGES_MS: Final = ((150, 150), (150, 155), (150, 200), (150, 300), (12, 24))
-SETTLED_US: Final[Micros] = 2 * SECOND
+SETTLED_US: Final[Micros] = 2 * SECOND  # the time that the cluster runs before the leader can fail
 # With a fixed election timeout, split votes can repeat indefinitely.
 FAILOVER_MAX_US: Final[Micros] = 30 * SECOND
 STEPS_MAX: Final = 5_000_000

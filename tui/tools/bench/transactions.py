@@ -11,11 +11,11 @@ from random import Random
 from typing import Any, NamedTuple
 
 CLIENTS = 10
-_ACTIVE_KEYS = 10
-_WRITES_PER_KEY_MAX = 16
+_ACTIVE_KEYS = 10  # the number of keys in use at any time
+_WRITES_PER_KEY_MAX = 16  # after this many writes, a key is replaced by a new one
 _STEPS_MAX = 4
-_INDEFINITE_RATIO = 0.01
-_STALE_TRANSACTIONS = 50
+_INDEFINITE_RATIO = 0.01  # the share of transactions that end with an unknown outcome ("info")
+_STALE_TRANSACTIONS = 50  # the age, in commits, of the snapshot that `stale` isolation reads
 
 Step = tuple[str, int, Any]  # function, key, value
 
@@ -26,7 +26,8 @@ class DatabaseSpec(NamedTuple):
     Attributes:
         write: The write step, `append` or `w`.
         isolation: `strict` runs each transaction atomically. `snapshot` is snapshot isolation. `stale` reads from an
-            old snapshot and detects no conflicts, which joins nearly all transactions in one component of cycles.
+            old snapshot and detects no conflicts, so nearly all transactions form one strongly connected component
+            of the dependency graph.
     """
 
     write: str

@@ -112,9 +112,10 @@ INCIDENT_SHOTS = (IncidentShot("incident", "stale-lock-holder", MEDIUM, 7),)
 
 
 class DrillShot(NamedTuple):
-    """A real on-call drill, captured when the batch that fired the first alert has ended.
+    """A real on-call drill, captured after its first alert.
 
-    `slug` is the incident's name, and `level` the difficulty, from 1 to 3.
+    A drill runs the workload repeatedly, and each run is a *batch*. The capture waits for the end of the batch that
+    fired the alert. `slug` is the incident's name, and `level` the difficulty, from 1 to 3.
     """
 
     name: str

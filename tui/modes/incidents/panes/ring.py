@@ -1,7 +1,9 @@
 """A diagram for the run panel that draws servers on a consistent-hashing ring, with their status inside it.
 
-Each server is the home of the arc that ends at it, going clockwise. If a server has been removed from the ring, the
-next remaining server owns its arc. An arc is drawn with the last character of its owner's name: "3" for db3.
+The servers divide the ring into arcs. An arc's *primary* is the server at its clockwise end. The primary owns the arc
+unless it has been removed from the ring, in which case the next remaining server does.
+
+An arc is drawn with the last character of its owner's name: "3" for db3.
 
 The data comes from the `[[view.column]]` tables of the incident spec, which hold one value per server:
 - Column 0 is non-empty while the server is removed from the ring.
@@ -53,7 +55,10 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
 
 
 def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
-    """Drop repeated cells and corner cells, leaving a line one cell thick."""
+    """Drop repeated cells and corner cells, leaving a line one cell thick.
+
+    Each item of `steps` is a cell on the circle and its angle, counted in `ANGLE_STEPS` per full turn.
+    """
     line: list[tuple[Point, int]] = []
     for place, step in steps:
         if line and line[-1][0] == place:
@@ -65,9 +70,9 @@ def _thin_line(steps: list[tuple[Point, int]]) -> list[tuple[Point, int]]:
 
 
 def _owner(run: RunView, primary: int) -> int:
-    """Return the index of the server that currently owns an arc. `primary` is the index of the arc's home server.
+    """Return the index of the server that currently owns the arc of the server with index `primary`.
 
-    The owner is the home server or, if that was removed, the next remaining one. If all are removed, return `primary`.
+    The owner is the primary or, if that was removed, the next remaining server. If all are removed, return `primary`.
     """
     servers = run.view.ring
     after = [(primary + offset) % len(servers) for offset in range(len(servers))]

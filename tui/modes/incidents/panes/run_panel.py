@@ -33,7 +33,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrap_to_rows
 
 GAP = 2
-CURVE_ROWS = 3  # rows that the cell grid leaves for each chart, if possible
+CURVE_ROWS = 3  # rows that the grid diagram (the `cells` module) leaves for each chart, if possible
 OMITTED_COUNT_WIDTH = 4  # "  +2"
 NAME_CELLS_MAX = 24
 RACK_CELLS_MIN = 15  # minimum width of one rack in the server rack diagram; less would truncate the server states

@@ -16,6 +16,7 @@ from tui.widgets.drawing.node_glyphs import SHAPES
 from tui.widgets.drawing.spans import count, format_number
 
 VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
+# The state text for each `RunView.phase` before and after the workload.
 PHASES = {
     "": "starting",
     "servers": "starting servers",
@@ -25,7 +26,7 @@ PHASES = {
 }
 CHANGED_MARK = "*"  # marks a setting that differs from the spec
 NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
-_NUMBERED = re.compile(r"[a-z]+\d+")
+_NUMBERED = re.compile(r"[a-z]+\d+")  # a process name such as "kv4"
 # Processes are drawn like lab nodes. Maps each result of `display_state` to the node state with the same appearance.
 _NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "down": "dead", "exited": "learner"}
 

@@ -13,7 +13,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around, wrap_to_rows
 
 GAP = 2
-LIVE = "live (t)"
+LIVE = "live (t)"  # marks a setting that the `t` key can change in the run in progress
 NEXT_RUN = "→ next run"
 DESCRIPTION_HEIGHT_MIN = 5  # minimum height for showing the selected setting's description
 

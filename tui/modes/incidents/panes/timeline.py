@@ -45,7 +45,7 @@ ABBREVIATION_MIN = 3  # letters that an abbreviated process name keeps
 MANUAL_SUFFIX = " (you)"
 MANUAL_LABEL_CELLS = LABEL_CELLS - 1 - len(MANUAL_SUFFIX)
 TRACE_ROWS_MIN = 3  # free rows that are needed to list the selected process's trace events
-LANES_MIN = 3  # process lanes that take priority over the window lane
+LANES_MIN = 3  # the lane of the vulnerable window is shown only if this many process lanes still fit
 # Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
 LEGEND = (
     ("─", "follower", "up"),
@@ -172,7 +172,10 @@ def _lines_of_side(
 
 
 def _last_traces(run: RunView, name: str, axis: TimeAxis, height: int) -> list[list[Span]]:
-    """Render a process's latest trace events if there is room. A gap between them reveals a pause."""
+    """Render the latest events that process `name` reported about itself (its trace events), if there is room.
+
+    A gap between their times reveals a pause.
+    """
     marks = [mark for mark in run.trace_events if mark.process == name]
     if height < TRACE_ROWS_MIN or not marks:
         return []
@@ -239,7 +242,10 @@ def _faults_by_lane(run: RunView) -> list[list[ObservedFault]]:
 
 
 def merge_typed_words(faults: Iterable[ObservedFault]) -> list[ObservedFault]:
-    """Merge consecutive `type` actions on one editor, which would otherwise crowd out the faults."""
+    """Merge consecutive `type` actions (text typed into a collaborative editor) that target the same editor.
+
+    The run lists each such action among its faults, where they would crowd out the real faults.
+    """
     merged: list[ObservedFault] = []
     for fault in faults:
         if (

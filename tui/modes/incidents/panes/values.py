@@ -24,7 +24,7 @@ _STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}  # by rank: bad,
 
 
 def style_of(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
-    """Return the glyph and style of one table value. Unlike `glyph_and_style`, never show a bad value as good."""
+    """Return the glyph and style of one table value: ✓, ✖, ▒ or none, as listed in the module docstring."""
     rank = rank_of_cell(run, row_name, column_index)
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, row_name, column_index) else _STYLES[rank]
 
@@ -44,10 +44,7 @@ def _may_still_reach_minimum(counter: Column) -> bool:
 
 
 def glyph_and_style(run: RunView, row_name: str, column_index: int) -> tuple[str, str]:
-    """Return the glyph and style of one table value. A bad value is shown as good if the fault was handled.
-
-    See `is_fault_handled` for that condition.
-    """
+    """Return the same as `style_of`, except for a green ✓ in place of ▒ if `is_fault_handled` is true."""
     rank = rank_of_cell(run, row_name, column_index)
     if rank < 0 and _is_caused_by_fault(run, row_name, column_index):
         return ("✓", "good") if is_fault_handled(run, row_name, column_index) else CAUSED_BY_FAULT

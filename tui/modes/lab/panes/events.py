@@ -18,7 +18,7 @@ FIRST_LINE_CELLS_MIN = 20
 ALIGNED_CELLS_MIN = 45
 NARROW_INDENT = 10
 _NO_BREAK = "\N{NO-BREAK SPACE}"
-# The style of each kind of line, here and in the journal.
+# The style of each kind of line, here and in the JOURNAL pane.
 KIND_STYLES = {
     "LEADER": "leader",
     "ELECT": "candidate",
@@ -71,7 +71,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_selected: bool) -> list[Row]:
-    """Draw an event's time, node, kind and text in one or more rows. The repeat count is always visible."""
+    """Draw an event's time, node, kind and text in one or more rows. The repeat count is always visible.
+
+    Times are shown relative to `zero_us`, the lab's start time. `node_cells` is the width of the node column.
+    """
     # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
     style_suffix = "+cursor" if is_selected else ""
@@ -96,7 +99,10 @@ def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_sel
 
 @lru_cache(maxsize=512)  # wrapping is slow, and the same events are shown in many frames
 def _wrap_text(text: str, tail: str, first_indent: int, indent: int, width: int) -> tuple[str, ...]:
-    """Wrap an event's text so that `tail` fits after its last line. The lines are returned without their indents."""
+    """Wrap an event's text, leaving room after the last line for `tail`, the repeat count.
+
+    The lines are returned without their indents.
+    """
     # Keep the last two words together, as in "term 2", and reserve the tail's width after them.
     reserved = _NO_BREAK * len(tail)
     lines = wrap(

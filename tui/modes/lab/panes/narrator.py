@@ -54,8 +54,8 @@ class Hint(NamedTuple):
     is_read_only: bool = False
 
 
-DISK_STUCK_US = 300_000
-CATCHING_UP_ENTRIES = 10
+DISK_STUCK_US = 300_000  # a disk write that is pending for longer counts as stalled
+CATCHING_UP_ENTRIES = 10  # the smallest follower lag that is reported as catching up
 
 VIOLATION_HEADLINES = {
     "linearizable": "The client history is not linearizable",
@@ -421,6 +421,7 @@ def _healthy(view: ClusterView) -> Sentence | None:
     return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"
 
 
+# The narration rules, most important first. Each returns a sentence, or None if it does not apply to the view.
 RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
     _check_violated,
     _lab_ended,
@@ -439,6 +440,7 @@ RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
     _catching_up,
     _healthy,
 )
+# The suggested next step that follows a rule's sentence, by rule.
 HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
     _lab_frozen: Hint("Press f to resume.", "Type 'resume' to continue."),
     _no_write_commits: Hint("Press 2 for details.", "Type 'why' for details.", is_read_only=True),

@@ -1,4 +1,4 @@
-"""The Faults screen: active and past faults, and the journal."""
+"""The Faults screen: active and past faults, and the journal (the full event log)."""
 
 from __future__ import annotations
 
@@ -18,5 +18,8 @@ class FaultsScreen(LabScreen):
             yield self.framed("journal")
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Show the journal below the fault list on a small terminal."""
+        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+
+        The journal is shown below the fault list.
+        """
         return ("journal",) if chosen == "faultlist" else ()

@@ -8,9 +8,9 @@ from textual.containers import Horizontal
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.painter import Pane
 
-FRAME_LINES = 6  # title, pulse, narrator, status and keys
-WAVE_LINES_STACKED = 12
-BELIEFS_LINES_MIN = 5
+FRAME_LINES = 6  # the rows above and below the panes: title, summary, narration, status and keys
+WAVE_LINES_STACKED = 12  # height of the GOSSIP pane ("wave") when a small terminal shows two panes
+BELIEFS_LINES_MIN = 5  # minimum height of the LIVENESS pane ("beliefs") as the second of these
 
 
 class GossipScreen(LabScreen):
@@ -29,13 +29,16 @@ class GossipScreen(LabScreen):
             yield self.framed("bands")
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Pair the rumor and liveness panes on a small terminal, if both fit."""
+        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+
+        The GOSSIP and LIVENESS panes are shown together if both fit.
+        """
         free_lines = self.size.height - FRAME_LINES - WAVE_LINES_STACKED
         pair = {"wave": ("beliefs",), "beliefs": ("wave",)}
         return pair.get(chosen, ()) if free_lines >= BELIEFS_LINES_MIN else ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Fix the height of the rumor pane when it is stacked with another."""
+        """Give the GOSSIP pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
         wave = self.query_one("#wave").styles
         if stacked:
             wave.height = WAVE_LINES_STACKED

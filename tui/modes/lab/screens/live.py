@@ -13,11 +13,13 @@ from tui.shell.painter import Pane
 from tui.shell.screen import MULTI_PANE_SIZE
 from tui.state import UiState
 
-FRAME_LINES = 6  # of every screen: title, pulse, narrator, status, keys
+FRAME_LINES = 6  # the rows above and below the panes: title, summary, narration, status and keys
 EVENTS_LINES_MIN = 6
 PHI_CELLS_MIN = 38  # fits `n12 suspects n11: correct (343 ms)`
-SPREAD_LINES_MIN, SPREAD_LINES_SQUEEZED = 6, 4  # frame included; squeezed when a partition has more than two sides
-SPREAD_WIDTH_MIN = 112  # of the terminal
+# Minimum heights of the gossip summary (the "spread" pane) with its border: normally, and while a partition with more
+# than two sides makes the node table taller.
+SPREAD_LINES_MIN, SPREAD_LINES_SQUEEZED = 6, 4
+SPREAD_WIDTH_MIN = 112  # minimum terminal width for the gossip summary
 
 
 class LiveScreen(LabScreen):
@@ -48,7 +50,7 @@ class LiveScreen(LabScreen):
             yield self.framed("metrics")
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        """Leave out the gossip summary unless it fits below the node table."""
+        """Return the visible panes. They include the gossip summary only if it fits below the node table."""
         return tuple(pane for pane in super().shown_panes() if pane.name != "spread" or self._has_room_for_spread())
 
     def _has_room_for_spread(self) -> bool:
@@ -78,7 +80,10 @@ class LiveScreen(LabScreen):
             self.query_one("#nodes").styles.height = lines or "1fr"
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Show the events below the node table on a small terminal, if they fit."""
+        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+
+        The events are shown below the node table if they fit. `nodes` is the number of nodes.
+        """
         free_lines = self.size.height - FRAME_LINES - _table_lines(nodes)
         return ("events",) if chosen == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
 

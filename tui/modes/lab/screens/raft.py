@@ -12,11 +12,12 @@ from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.state import UiState
 
-LANES_FRAME_LINES = 5  # frame, axis and legend around the lanes
+LANES_FRAME_LINES = 5  # the border, axis and legend of the RAFT LOGS pane, which has one row (lane) per voter
+# Heights of the LEADERS pane ("ribbon"): normally, with a second pane on a small terminal, and on a wide terminal.
 RIBBON_LINES = 6
 RIBBON_LINES_STACKED = 7
 RIBBON_LINES_WIDE = 9
-BELOW_LINES_MIN = 9
+BELOW_LINES_MIN = 9  # minimum height of the bottom row of panes
 
 
 class RaftScreen(LabScreen):
@@ -38,11 +39,14 @@ class RaftScreen(LabScreen):
             yield self.framed("events")
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Pair the leader timeline with the replication or WHY pane on a small terminal."""
+        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+
+        LEADERS is shown with a focused REPLICATION or WHY pane, and WHY with a focused LEADERS pane.
+        """
         return ("why",) if chosen == "ribbon" else ("ribbon",) if chosen in ("progress", "why") else ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Fix the height of the leader timeline when it is stacked with another pane."""
+        """Give the LEADERS pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
         ribbon = self.query_one("#ribbon").styles
         if stacked:
             ribbon.height = RIBBON_LINES_STACKED

@@ -1,4 +1,7 @@
-"""The CHECKER pane: the verdict, the status of each check, the witness of a violation, and the client operations."""
+"""The CHECKER pane: the verdict, the status of each check, the witness of a violation, and the client operations.
+
+A *witness* is the set of operations that proves a violation.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +15,12 @@ from tui.modes.own.view import describe_verdict
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, format_number, wrap_to_rows
 
-_LINES_MAX = 12  # of one check, witness line or note
+_LINES_MAX = 12  # the most rows to which one check, witness line or note is wrapped
 _GLYPHS = {"violated": ("✗", "bad"), "ok": ("✓", "good")}
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the part of `all_rows` that is visible at the current scroll position."""
     lines = all_rows(view, width)
     first = max(0, min(ui.of(OwnState).checker_scroll, len(lines) - height))
     shown = lines[first : first + height]
@@ -26,6 +30,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def all_rows(view: ClusterView, width: int) -> list[Row]:
+    """Return the pane's whole content, including the rows that are scrolled out of view."""
     return [*_check_rows(view, width), *_result_rows(view, width), (), *_operation_rows(view, width)]
 
 

@@ -24,7 +24,10 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def matching_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
-    """Return the selected node's lines that contain every filter word. While scrolled, later lines are left out."""
+    """Return the selected node's lines that contain every filter word.
+
+    While the pane is scrolled up, lines that arrived after the user began to scroll are left out.
+    """
     words = ui.filter.lower().split()
     until_us = ui.of(OwnState).stderr_until_us
     return [
@@ -41,7 +44,10 @@ def visible_lines(view: ClusterView, ui: UiState) -> list[StderrLine]:
 
 
 def line_rows(line: StderrLine, zero_us: Micros, width: int) -> list[Row]:
-    """Break a line into rows after its time. Spaces are kept, because stack traces depend on their indentation."""
+    """Render a stderr line as its timestamp, relative to `zero_us`, followed by its text wrapped to `width`.
+
+    Spaces are kept, because stack traces depend on their indentation.
+    """
     text = line.text.expandtabs(4)
     cells = max(1, width - _TIME_CELLS)
     time = f" {clock(line.at_us, zero_us)} "

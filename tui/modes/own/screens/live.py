@@ -51,7 +51,10 @@ class OwnLiveScreen(LabScreen):
         return ((f"  {self._ui.of(LabState).cursor}", "accent"), *scrolled)
 
     def companions(self, focused: str, nodes: int) -> tuple[str, ...]:
-        """Show the events below the node table on a small terminal, if they fit."""
+        """Return the IDs of the panes shown with the focused pane on a small terminal.
+
+        The events are shown below the node table if they fit. `nodes` is the number of nodes.
+        """
         free_lines = self.size.height - FRAME_LINES - nodes - _TABLE_FRAME_LINES
         return ("events",) if focused == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
 

@@ -1,4 +1,8 @@
-"""Handles the timeline's keys for user-supplied nodes. Navigation is the debugger's; other commands go to the lab."""
+"""Handles the timeline's keys for user-supplied nodes.
+
+Navigation keys are inherited from the debugger. The other keys send commands to the lab. A *waiting* message is one
+that is held or still in flight, so that a command can still affect it.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +65,7 @@ class OwnTimelineController(DebuggerController):
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def _to_cause(self) -> None:
-        """Select the direct cause. A timer or a client has no row, so name it instead."""
+        """Select the selected row's direct cause. If that is a timer or a client, which has no row, show a notice."""
         cause = related.cause(self._view, self._store.ui)
         if cause is not None and isinstance(cause.claim, Handled) and isinstance(cause.claim.input, Origin):
             self.show_notice(cause.text)
@@ -69,7 +73,7 @@ class OwnTimelineController(DebuggerController):
             super()._to_cause()
 
     def _to_effect(self) -> None:
-        """Select the first direct effect. That of a fault is the first message that it dropped."""
+        """Select the selected row's first direct effect. For a fault, select the first message that it dropped."""
         row = selection.row(self._view, self._store.ui)
         if row is None or row.kind != FAULT:
             super()._to_effect()
@@ -113,7 +117,7 @@ class OwnTimelineController(DebuggerController):
             self.run_command(f"dup m{selected.record.id}")
 
     def _propose_rule(self, verb: str) -> None:
-        """Open the command line with a rule for the type and link of the selected message, if there is one."""
+        """Open the command line with `verb` ("hold" or "break on") and the selected message's type and link, if any."""
         words = [verb, ""]
         if (selected := self._selected) is not None:
             record = selected.record

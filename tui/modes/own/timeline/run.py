@@ -72,7 +72,7 @@ class OwnTimeline(LiveTimeline):
         self._events = []
 
     async def refresh(self) -> None:
-        """Extend the trace, and redraw if the timeline is shown or lags far behind."""
+        """Extend the trace, and redraw the timeline if it is visible or lags by `HIDDEN_LAG_STEPS` steps."""
         async with self._debugger_lock:
             run = self._extend_trace()
             branch = self.view.branch

@@ -1,4 +1,7 @@
-"""Opens the timeline tab of user-supplied nodes, and keeps the selection on a waiting message while rows are added."""
+"""Opens the timeline tab of user-supplied nodes, and keeps the selection on a waiting message while rows are added.
+
+A *waiting* message is one that is held, or that is in flight while the lab is frozen.
+"""
 
 from __future__ import annotations
 
@@ -66,8 +69,12 @@ class OwnTimelineTab(TimelineTab):
     def _selection_after(self, new: DebugView) -> DebuggerState:
         """Return the selection for the redrawn view. Waiting messages are the last rows, so their indexes change.
 
-        A selected waiting message stays selected. Once it is gone, or if the selection follows the newest row, select
-        the message at the breakpoint, else the oldest waiting one, else its own delivery or loss, else the newest row.
+        A selected waiting message stays selected. Once it no longer waits, or if the selection follows the newest row,
+        select the first of these that exists:
+        1. The message at the breakpoint.
+        2. The oldest waiting message.
+        3. The delivery or loss of the previously selected message.
+        4. The newest row.
         """
         old = self._store.get(DebugView)
         ui = self._store.ui

@@ -22,6 +22,7 @@ from cluster.node.listener import set_nodelay
 from tui.tools.bench.baselines.interface import LoadCounter, encode_requests
 
 _PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+# HTTP/2 frame types.
 _DATA = 0
 _HEADERS = 1
 _RST_STREAM = 3
@@ -29,6 +30,7 @@ _SETTINGS = 4
 _PING = 6
 _GOAWAY = 7
 _WINDOW_UPDATE = 8
+# HTTP/2 frame flags.
 _END_STREAM = 1
 _ACK = 1
 _END_HEADERS = 4

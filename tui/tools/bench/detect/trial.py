@@ -4,6 +4,8 @@ Each trial runs under one *condition*: the message loss, jitter or pauses that c
 
 A trial has three phases: a warm-up on a healthy network, a period under the condition in which no node crashes, and
 a series of crashes. Loss and jitter continue during the crashes; pauses do not.
+
+A *round* is one gossip interval.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ DETECTION_SAMPLES: Final = 200
 # A crashed node stays down until its last heartbeat has reached everyone. The outage is also too long to count as a
 # heartbeat interval, so it does not affect later crashes.
 _DOWN_ROUNDS: Final = 2 * MAX_INTERVAL_FACTOR
-_RECOVERY_ROUNDS: Final = 10
+_RECOVERY_ROUNDS: Final = 10  # the wait after a crashed node is revived
 # One node is paused at a time, with this many rounds between the pauses.
 ROUNDS_BETWEEN_PAUSES: Final = 20
 

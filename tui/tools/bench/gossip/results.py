@@ -28,8 +28,9 @@ class Case(NamedTuple):
         """Return the mean rounds for a rumor to reach every node, by the simple epidemic model.
 
         Each node starts `fanout` exchanges per round, at independent times. An exchange pulls the rumor if two messages
-        arrive (SYN, ACK), and pushes it if three do (SYN, ACK, ACK2). While i of N nodes have the rumor, it reaches
-        another at the rate `rate` · i · (N − i) / (N − 1). The result is the sum of the mean waiting times.
+        arrive (SYN, ACK), and pushes it if three do (SYN, ACK, ACK2). Let r be a node's successful pulls plus pushes
+        per round. While i of N nodes have the rumor, it reaches another at the rate r · i · (N − i) / (N − 1). The
+        result is the sum of the mean waiting times.
         """
         delivery = 1 - self.loss
         rate = min(self.fanout, self.nodes - 1) * (delivery**2 + delivery**3)

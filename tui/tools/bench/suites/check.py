@@ -101,10 +101,11 @@ TRANSACTION_LOADS: dict[str, tuple[Callable[[int], Iterator[str]], str]] = {
     "rw-register": (partial(generate_transactions, DatabaseSpec("w")), "strict-serializable"),
     "rw-register, stale reads": (partial(generate_transactions, DatabaseSpec("w", "stale")), "strict-serializable"),
 }
+# The performance targets below apply only to a run with exactly this many transactions.
 TARGET_TRANSACTIONS = 100_000
-TARGET_S = 30
-TARGET_MIB = 1024
-TARGET_GROWTH = 15  # for ten times as many transactions
+TARGET_S = 30  # maximum time for one check
+TARGET_MIB = 1024  # maximum peak memory
+TARGET_GROWTH = 15  # maximum factor by which the run time grows for ten times as many transactions
 
 
 class CheckTimes(msgspec.Struct, frozen=True):

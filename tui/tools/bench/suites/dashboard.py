@@ -60,9 +60,9 @@ _COLUMN_LABELS = {"front": "UI", "kB_per_s": "output kB/s"}
 SETTLE_S = 2.0
 # The range of the random delay between presses, so that they are not synchronized with frames.
 THINK_S = (0.15, 0.45)
-# Performance targets. FEW applies up to FEW_NODES nodes, and MANY above that.
-LEADER_MS = 1_500.0
-READY_MS = 3_000.0
+# Performance targets, all upper limits. `_FEW` applies to clusters of up to `FEW_NODES` nodes, `_MANY` to larger ones.
+LEADER_MS = 1_500.0  # median time from launch until a leader is shown
+READY_MS = 3_000.0  # median time from launch until all nodes and a leader are shown
 UI_CPU_PERCENT_FEW = 10.0
 UI_CPU_PERCENT_MANY = 25.0
 UI_CPU_PERCENT_KEY_HELD = 15.0

@@ -26,10 +26,11 @@ from tui.tools.bench.report import Progress, Report, Target, table
 
 SIMULATED_NODES_MAX: Final = 1_000
 FANOUT_MAX: Final = 10
-RATIO_MAX: Final = 1.5
-TRIAL_S_MAX: Final = 60
-MEMORY_MB_MAX: Final = 2_000
-# By default, a case has as many trials as fit in these budgets, in nodes. Large clusters vary less between trials.
+# Performance targets.
+RATIO_MAX: Final = 1.5  # measured rounds divided by the rounds that the model predicts
+TRIAL_S_MAX: Final = 60  # wall-clock time to simulate one rumor
+MEMORY_MB_MAX: Final = 2_000  # peak memory of the simulation
+# The default number of trials (rumors) is this budget divided by the cluster size. Large clusters vary less.
 _TRIAL_BUDGETS: Final = {"live": 200, "simulated": 1_000}
 
 PARAMETERS: list[click.Parameter] = [

@@ -95,7 +95,11 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
-    """Return an axis of about `span_us` that ends at `now_us`. Columns keep their periods as the chart scrolls."""
+    """Return an axis of about `span_us` whose last column contains `now_us`.
+
+    Column boundaries are multiples of the column duration, so the chart scrolls by whole columns and old data keeps its
+    shape.
+    """
     columns = width - LABEL_CELLS - VALUE_CELLS
     column_us = -(-span_us // (columns * MS)) * MS
     return TimeAxis((now_us // column_us + 1 - columns) * column_us, column_us, columns, LABEL_CELLS)

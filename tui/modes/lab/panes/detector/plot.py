@@ -26,6 +26,7 @@ HEAVY_LINE = "━┃┛┏┓┗"
 LIGHT_LINE = "─│╯╭╮╰"
 HEAVY_LINE_ASCII = "######"
 LIGHT_LINE_ASCII = "-|'..'"
+# The detectors whose curves rise first and nearly coincide. They are labelled on the left, the others on the right.
 STEEP_DETECTORS = ("akka", "normal")
 LONG_NAMES = {"timeout": "fixed timeout"}
 
@@ -119,7 +120,10 @@ class Plot:
         return max(1, round(threshold / self._phi_per_row))
 
     def _curve_levels(self, detector: str, *, is_continuous: bool) -> list[int | None]:
-        """Return the curve's level in each column, or None where it is not drawn."""
+        """Return the curve's height (level) in each column, in rows above φ = 0, or None where it is not drawn.
+
+        Without `is_continuous`, the curve is drawn only during long silences.
+        """
         levels: list[int | None] = []
         for column in self._columns:
             if column is None or not (is_continuous or column.is_long):

@@ -28,7 +28,7 @@ FAULT_GLYPHS = {
 }
 BAR_CELLS = 12
 DETAIL_ROWS_MAX = 3
-PAST_TAIL_CELLS = 36  # aligns the text that says how each fault ended
+PAST_TAIL_CELLS = 36  # minimum width of the column that says how and when a past fault ended
 INJECT_HINT: Row = (
     ("Inject one: ", "dim"),
     *(("p", "key"), (" partition, ", "dim"), ("g", "key"), (" pause, ", "dim"), ("x", "key"), (" crash.", "dim")),
@@ -101,7 +101,7 @@ def _command_text(fault: FaultBegan, available: int) -> str:
 
 
 def _details(view: ClusterView, number: int, width: int) -> list[Row]:
-    """Describe the selected fault: its targets, the command as entered, and how it ends."""
+    """Describe the active fault with ID `number`: its targets, the command as entered, and how it ends."""
     fault = view.faults[number].fault
     entered_as = (
         f". Entered as “{fault.requested_text}”"

@@ -40,13 +40,13 @@ BAD_HEARTBEATS = 20
 # The most report age that is discounted from a lag. Reports are up to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
 # Special cell values. Larger is worse, so a pooled cell (one shared by several nodes) can take the maximum.
-OLD_KEYS = 1_000_000
-OLD_GENERATION = 1_000_001
-NEVER = 1_000_002
-NO_DATA = -2
-SELF = -1
+OLD_KEYS = 1_000_000  # the lag is at most one heartbeat, but the observer has an old version of the subject's keys
+OLD_GENERATION = 1_000_001  # the observer's copy is from before the subject's latest restart
+NEVER = 1_000_002  # the observer has never seen the subject
+NO_DATA = -2  # the observer has no current report
+SELF = -1  # the observer is the subject
 FOOTER_ROWS_MAX = 7
-FOOTER_ROWS_POOLED = 3
+FOOTER_ROWS_POOLED = 3  # the footer's height if the pane has no row to spare
 SYMBOLS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
 
 
@@ -198,7 +198,10 @@ def _footer(
     width: int,
     footer_height: int,
 ) -> list[Row]:
-    """Return up to `footer_height` rows: a note on pooling, the largest lag, and the legend."""
+    """Return up to `footer_height` rows: a note on pooling, the largest lag, and the legend.
+
+    `pooled_by` is the number of observers and the number of subjects that share one cell.
+    """
     rows: list[Row] = []
     if footer_height > 1 and max(pooled_by) > 1:
         rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]} pairs.", "dim"),))

@@ -33,10 +33,10 @@ COLUMNS = (
     ("side", 5, 8),
 )
 NAME_CELLS = 7
-ROLE_CELLS = 4
-ROLE_CELLS_SPELLED = 12
-FAULT_CELLS = 14
-FAULT_CELLS_SPELLED = 16
+ROLE_CELLS = 4  # width of the role column when roles are shown as letters
+ROLE_CELLS_SPELLED = 12  # its width when roles are spelled out, such as "follower"
+FAULT_CELLS = 14  # width reserved for the fault column when roles are shown as letters
+FAULT_CELLS_SPELLED = 16  # width reserved for it when roles are spelled out
 # Roles are spelled out if that leaves room for the term and commit columns, and the cluster is small.
 SPELLED_WIDTH_MIN = 48
 SPELLED_NODES_MAX = 16
@@ -74,7 +74,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def order(view: ClusterView, ui: UiState) -> list[NodeId]:
     """Return the nodes that match the filter, in display order.
 
-    If none matches, the filter is taken to be for the log, and all nodes are returned.
+    If no node matches, return all nodes: the event log shares the filter, so the user is probably searching the log.
     """
     state = ui.of(LabState)
     all_nodes = sorted_by_number(view.nodes)

@@ -1,7 +1,8 @@
 """The RAFT LOGS pane: a row ("lane") per voter and a cell per entry, showing the last digit of the entry's term.
 
 Invariants:
-- A column is the same log index in every lane, up to that lane's commit mark, which takes one cell.
+- A column is the same log index in every lane, up to the mark (┃) that follows the lane's last committed entry.
+  The mark takes one cell, so it shifts the later entries.
 - `!` marks only entries that conflict with the current leader's log.
 - `ui.scroll` counts entries back from the newest. The window moves in steps of ten, so growing lanes do not jitter.
 """
@@ -241,7 +242,7 @@ def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
 
 
 def _legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
-    """Return the legend, with the number of observers if there is room."""
+    """Return the legend. If there is room, add the number of gossip-only nodes (observers), which have no log."""
     leader = current_leader(view)
     term = leader.term if leader is not None else max(1, highest_term(view))
     is_wide = width >= 100

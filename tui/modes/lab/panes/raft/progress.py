@@ -20,8 +20,8 @@ from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import bar, count, duration, fit, window_around
 
 BAR_CELLS_MAX = 24
-FIXED_CELLS = 52
-CAUSE_CELLS = 22
+FIXED_CELLS = 52  # width of all columns except the lag bar and the cause
+CAUSE_CELLS = 22  # width reserved for the cause of a lag
 FULL_TABLE_WIDTH_MIN = FIXED_CELLS + CAUSE_CELLS  # narrower panes omit the next index and the state
 # The minimum scale of the lag bars, so that a lag of three entries does not fill one.
 LAG_SCALE_MIN = 20

@@ -1,4 +1,4 @@
-"""The MESSAGE pane for user-supplied nodes: the raw message, its fate and cause, and the stderr written meanwhile."""
+"""The MESSAGE pane for user-supplied nodes: the raw message, its delivery or loss, its cause, and nearby stderr."""
 
 from __future__ import annotations
 
@@ -22,8 +22,9 @@ from tui.widgets.drawing.spans import ELLIPSIS, fit, wrap_to_rows
 
 # Stderr counts as concurrent within this time of a message's sending or delivery.
 CONCURRENT_US: Micros = 100 * MS
-_LEAD = 10
-_OTHER_LINES = 6  # the lines that a long body leaves for the rest
+_LEAD = 10  # width of the label column, in cells
+_OTHER_LINES = 6  # the pane's lines that a long message body may not use
+# The description of a message's cause, by `MessageRecord.cause_kind`.
 _CAUSES = {
     "request": "m{cause}, its request",
     "input": "m{cause}, the sender's last input{age} (inferred)",
@@ -40,6 +41,7 @@ def selected_message(view: DebugView, ui: UiState) -> ObservedMessage | None:
 
 
 def latest_form(traced: TracedMessage) -> ObservedMessage:
+    """Return the message as it was delivered, or as it was sent if it has not been delivered."""
     received = traced.received
     message = received.input.message if received and isinstance(received.input, Delivered) else traced.sent.message
     assert isinstance(message, ObservedMessage), "this pane shows only observed traces"
@@ -87,7 +89,11 @@ def _message_rows(trace: RunTrace, traced: TracedMessage, width: int, height: in
 
 
 def _describe_cause(trace: RunTrace, record: MessageRecord, sent_us: Micros) -> str:
-    """Name the cause. The age of an input helps to judge the inference: a timer may have fired since."""
+    """Describe what caused a message to be sent.
+
+    If the cause is inferred to be the sender's last input, include that input's age. The older the input, the more
+    likely it is that a timer was the real cause.
+    """
     received = trace.handler_of(record.cause)
     age = "" if received is None else f", {(sent_us - received.at_us) / MS:.1f} ms earlier"
     return _CAUSES.get(record.cause_kind, "not traced").format(cause=record.cause, age=age)
@@ -113,7 +119,10 @@ def _body_rows(record: MessageRecord, width: int, lines_max: int) -> list[Row]:
 
 
 def _stderr_rows(trace: RunTrace, moments: dict[str, Micros], width: int) -> list[Row]:
-    """Return the stderr lines that each node wrote around its moment, in time order."""
+    """Return the stderr lines written within `CONCURRENT_US` of the sending or delivery, in time order.
+
+    `moments` maps the sender to the time of sending and, after a delivery, the receiver to the time of delivery.
+    """
     assert isinstance(trace.protocols, ObservedProtocols), "this pane shows only observed traces"
     stderr = trace.protocols.explainer.stderr
     lines = [
