@@ -128,7 +128,7 @@ class Engine:
             self._clients.silent_since_us.pop(node, None)
         for line in lines:
             if line is None:
-                text = f"discarded a line of more than {LINE_BYTES_MAX >> 20} MiB on stdout; send less at once"
+                text = f"discarded a line of more than {LINE_BYTES_MAX >> 20} MiB on stdout; send smaller messages"
                 self._reject_line(node, "length", text)
                 continue
             if handshake is not None:

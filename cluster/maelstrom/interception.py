@@ -112,7 +112,11 @@ class Interceptor:
     def _clear_rules(self, kind: str) -> str:
         self._rules = [active for active in self._rules if active.rule.verb != kind]
         self._publish_state()
-        return f"hold off; messages delivered: {self._deliver_held()}" if kind == "hold" else "breakpoints removed"
+        return (
+            f"hold rules removed; messages delivered: {self._deliver_held()}"
+            if kind == "hold"
+            else "breakpoints removed"
+        )
 
     def _publish_state(self) -> None:
         self._network.should_hold = self._should_hold if self._rules else None
@@ -151,7 +155,7 @@ class Interceptor:
                 raise UsageError(f"m{number} is not held or in flight")
             return message
         if not self._network.held:
-            raise UsageError("no message is held: name one, as in m1207, or hold some first, as in 'hold * to n1'")
+            raise UsageError("no message is held: give an ID such as m1207, or hold some first, as in 'hold * to n1'")
         return self._stopped_at or self._network.held[min(self._network.held)]
 
     def _withdraw(self, message: Message) -> None:

@@ -61,7 +61,7 @@ def _build_environment(spec: LaunchSpec) -> dict[bytes, bytes]:
 
 def _explain(error: OSError) -> str:
     if error.errno == errno.ENOEXEC:
-        return "not a program for this machine; a script needs a first line such as #!/usr/bin/env python3"
+        return "unrecognized executable format; a script needs a first line such as #!/usr/bin/env python3"
     if error.errno == errno.ENOENT:
         return "its interpreter was not found; check its #! line, which must not end with CRLF"
     return error.strerror or str(error)

@@ -55,7 +55,7 @@ def command(directory: str | None, as_json: bool) -> int:
     elif directory:
         _copy_and_print(Path(os.path.expanduser(directory)), as_json)
     else:
-        raise UsageError("DIR is empty: name the directory to copy the examples to, such as nodes")
+        raise UsageError("DIR is empty: pass a destination directory, such as ./nodes")
     return GOOD
 
 

@@ -48,7 +48,7 @@ Examples:
   faultline own ./raft.py --headless --script faults.txt --json
 
 Each node is one process of PROGRAM, which exchanges JSON messages on stdin and stdout as in Maelstrom. Node IDs start
-at n0. Put the program's own options after `--`. Replacing `maelstrom test` with `faultline own` works.
+at n0. Put the program's own options after `--`. You can replace `maelstrom test` with `faultline own`.
 
 \b
 Exit codes:
@@ -85,7 +85,12 @@ class _OwnCommand(click.Command):
     "--rate", type=OperationsPerSecond(0, 100_000), default=20.0, show_default=True, help="Operations per second."
 )
 @click.option(
-    "--clients", "--concurrency", default="2n", show_default=True, metavar="N", help="Clients; 2n is two per node."
+    "--clients",
+    "--concurrency",
+    default="2n",
+    show_default=True,
+    metavar="N",
+    help="Number of clients; 2n is two per node.",
 )
 @click.option(
     "--latency",
@@ -125,7 +130,9 @@ class _OwnCommand(click.Command):
 )
 @click.option("--nemesis", default="", metavar="partition,pause,kill", help="Inject faults until a check fails.")
 @click.option(
-    "--nemesis-interval", type=Duration(), help="Length of each fault and of each gap.  [default: 8s faulty, 3s healed]"
+    "--nemesis-interval",
+    type=Duration(),
+    help="Length of each faulty and healed period.  [default: 8s faulty, 3s healed]",
 )
 @click.option(
     "--init-timeout", type=Duration(), default="10s", show_default=True, help="Time for a node to acknowledge init."
@@ -137,7 +144,9 @@ class _OwnCommand(click.Command):
     type=Duration(),
     help="Time until the final reads and checks.  [default: 20s if headless, or until 3s after the script ends]",
 )
-@click.option("--seed", type=click.IntRange(0, SEED_MAX), help="Seed for the workload, latencies and nemesis.  [default: random]")
+@click.option(
+    "--seed", type=click.IntRange(0, SEED_MAX), help="Seed for the workload, latencies and nemesis.  [default: random]"
+)
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands (- for standard input).")
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option("--keep", is_flag=True, help="Keep the lab running after you quit. Reattach with `faultline attach`.")

@@ -17,7 +17,7 @@ _SHARED_FIELDS = (
     *("run", "version", "seed", "nodes", "ready_ms", "leader_ms", "leaders", "faults", "unexpected_exits", "script"),
     *("other_commands", "expectations", "ops", "unavailable_ms", "unavailable_total_ms", "closed", "clean_exit"),
 )
-_SCRIPT_ORIGIN = "; script times count from there, and all others from the start of the lab"
+_SCRIPT_ORIGIN = "; script times count from that point, other times from lab startup"
 _WARNINGS_SHOWN_MAX = 10
 _LEADERS_SHOWN_MAX = 12
 

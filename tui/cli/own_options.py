@@ -125,7 +125,9 @@ def resolve_command(words: list[str]) -> tuple[bytes, ...]:
     elif os.path.isdir(name):
         raise UsageError(f"{name} is a directory; pass the program's file")
     elif not os.access(name, os.X_OK):
-        raise UsageError(f"{name} is not executable; run chmod +x {shlex.quote(name)}, or name its interpreter first")
+        raise UsageError(
+            f"{name} is not executable; run chmod +x {shlex.quote(name)}, or put its interpreter before it"
+        )
     elif _has_crlf_shebang(name):
         raise UsageError(f"{name} has Windows line endings, which break its #! line; convert it to LF")
     return tuple(map(os.fsencode, (name, *words[1:])))

@@ -64,13 +64,15 @@ class LogMatching(Monitor):
             return None
         if (known.index, known.after_term) == (run.first_index, after_term):
             return None
-        return self._violation_of_difference(event, run, known, f"starts at {run.first_index} after term {after_term}")
+        return self._violation_of_difference(
+            event, run, known, f"starts at index {run.first_index} after term {after_term}"
+        )
 
     def _check_oldest_run(self, event: NodeState, run: TermRun) -> Violation | None:
         known = self._beginnings.get(run.term)
         if known is None or run.first_index >= known.index:
             return None
-        return self._violation_of_difference(event, run, known, f"starts at {run.first_index} or before")
+        return self._violation_of_difference(event, run, known, f"starts at index {run.first_index} or before")
 
     def _violation_of_difference(
         self, event: NodeState, run: TermRun, known: _TermStart, run_description: str
@@ -79,7 +81,7 @@ class LogMatching(Monitor):
             event.at_us,
             f"the logs of {known.node} and {event.node} both contain term {run.term}, but their earlier entries differ",
             Observation(
-                known.node, known.at_us, f"term {run.term} starts at {known.index} after term {known.after_term}"
+                known.node, known.at_us, f"term {run.term} starts at index {known.index} after term {known.after_term}"
             ),
             Observation(event.node, event.at_us, f"term {run.term} {run_description}"),
         )

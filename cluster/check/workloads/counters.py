@@ -59,7 +59,9 @@ def check_grow_only_counter(operations: Sequence[Operation]) -> Result:
     """Check a counter whose adds must not be negative."""
     for operation in operations:
         if operation.f == "add" and _parse_integer(operation.value, operation.line, "delta") < 0:
-            raise malformed_value(operation.line, "delta", operation.value, "at least 0, or the pn-counter workload")
+            raise malformed_value(
+                operation.line, "delta", operation.value, "at least 0 (pn-counter allows negative deltas)"
+            )
     return check_counter(operations)
 
 

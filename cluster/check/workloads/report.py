@@ -30,7 +30,7 @@ _SUMMARIES = {
     "int-nonmonotonic-poll": "one poll returned offset {previous} of key {key} and then offset {offset}",
     "poll-skip": "consecutive polls of key {key} went from offset {previous} to {offset}, skipping {skipped}",
     "int-poll-skip": "one poll of key {key} went from offset {previous} to {offset}, skipping {skipped}",
-    "uncommitted-offset": "key {key} lists committed offset {offset}, but no commit was above {highest}",
+    "uncommitted-offset": "key {key} lists committed offset {offset}, but no client committed past {highest}",
     "internal": "a transaction read {value} from key {key}, which contradicts its own earlier writes: {own_writes}",
     "never-written": "a read of key {key} returned {element}, which no transaction wrote",
     "incompatible-order": "two reads of key {key} have different elements at index {index}: {elements}",
@@ -53,7 +53,7 @@ _REASONS = {
     Reason.NO_WRITE: "no write succeeded",
     Reason.NO_READ: "no read returned any data",
     Reason.NO_FINAL_READ: "no successful final read followed the last write",
-    Reason.FINAL_READ_FAILED: "a node's last final read failed, so it may not have converged",
+    Reason.FINAL_READ_FAILED: "a node's last final read failed, so the node may not have converged",
     Reason.INDEFINITE_POLL: "an acknowledged message was never polled, but a poll with an unknown result "
     "may have consumed it; end the history by polling every key from the beginning",
     Reason.TOO_MANY_IDS: "the history has too many IDs to compare",

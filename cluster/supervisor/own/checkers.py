@@ -202,7 +202,7 @@ class OwnCheckers(LiveCheckers):
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
         notes = []
         if self._options.nemesis and not self._has_nemesis_acted and result.status.state == OK:
-            notes.append("the run ended before the first fault of the nemesis; use a longer --for")
+            notes.append("the run ended before the nemesis injected a fault; use a longer --for")
         if result.status.state == OK and (unpolled := (result.metrics or {}).get("unpolled")):
             notes.append(f"no poll returned the last {unpolled:.0f} acknowledged messages, so they may be lost")
         if self._partitions and not self._traffic.node_messages:

@@ -22,7 +22,7 @@ _SHARED = (
 _DESCRIPTIONS = {
     "restart": "Restart the target. It receives init again, and keeps its data directory.",
     "freeze": "Freeze all nodes, clients and messages. Press again to resume. "
-    "Your program keeps real time, so its timers fire at once after a freeze.",
+    "Your program's clock keeps running, so overdue timers fire on resume.",
     "filter": "Filter events, nodes and stderr by text.",
     "inspect": "Show the counters and stderr of the selected node. In a replay: jump to the selected event.",
     "live": "Nodes, links, checks, stderr and events.",

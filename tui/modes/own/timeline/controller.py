@@ -27,7 +27,7 @@ from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import PreviewLine, UiState, hints
 from tui.widgets.drawing.spans import text_of
 
-NOT_WAITING = "this message is not held: press h to hold the next ones like it, or b to freeze the lab before one"
+NOT_WAITING = "this message is not held: press h to hold similar messages, or b to freeze before the next one"
 NO_MESSAGE = "no message in this row: select one with ↑ ↓, or expand a collapsed row with enter"
 READ_ONLY = f"a recording is read-only (commands: {', '.join(commands.QUERY_USAGES)})"
 

@@ -67,7 +67,7 @@ ACTIONS = (
     _interception("break-on-type", ("b",), "Break", "Freeze the lab before the next message like the selected one."),
     _interception("step-message", ("s",), "Step", "In a frozen lab, deliver the next message and run its receiver."),
     _interception("deliver-message", ("r",), "Deliver", "Release the selected held message to its receiver."),
-    _interception("deliver-all", ("R", "shift+r"), "Deliver all", "Release all held messages. The rules stay."),
+    _interception("deliver-all", ("R", "shift+r"), "Deliver all", "Release all held messages. Hold rules stay active."),
     _interception("drop-held", ("d",), "Drop", "Drop the selected held message."),
     _interception("delay-message", ("l",), "Delay", "Deliver the selected held message later."),
     _interception("duplicate-message", ("plus",), "Duplicate", "Deliver a copy of a held or recent message.", "+"),

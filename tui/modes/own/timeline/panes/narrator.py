@@ -33,7 +33,7 @@ def _explain_row(trace: RunTrace, row: DiagramRow, number: int) -> tuple[str, st
         return labels.faults_and_changes(row.events), "Press w for the witness, or / to search for one of its values."
     if row.kind == FAULT:
         begins = any(isinstance(each.event, FaultBegan) for each in row.events)
-        return f"{labels.faults_and_changes(row.events)}.", "Press e for the first message that it dropped." * begins
+        return f"{labels.faults_and_changes(row.events)}.", "Press e for the first message this fault dropped." * begins
     if row.kind == FOLD:
         summary = labels.fold_labels(row, is_observed=True)[0]
         return f"Routine traffic: {summary}.", "Press enter to expand, or / to search for a value or type."
