@@ -249,7 +249,7 @@ class ChangeGroup(NamedTuple):
         after = f"{meter.describe_batch(self.after)} (batch {self.after.number})"
         if self.before is None:
             return after
-        overlap = ", running at the time" if self.before.ended_s > self.records[0].effective_s else ""
+        overlap = ", already running" if self.before.ended_s > self.records[0].effective_s else ""
         return f"{meter.describe_batch(self.before)} (batch {self.before.number}{overlap}) → {after}"
 
 

@@ -180,7 +180,7 @@ def validate(drill: SavedDrill) -> str:
 def _invalid_score_field(score: Score, action_count: int) -> str:
     for part, points in score.max_points.items():
         if part not in PART_NAMES or points <= 0:
-            return f"score.max_points has {part!r}: {points}: expected a part of the score and a positive number"
+            return f"score.max_points[{part!r}] is {points}: expected a known score part and a positive number"
     for index in (*(item.action for item in score.deductions), *(item.action for item in score.changes)):
         if index is not None and not 0 <= index < action_count:
             return f"score refers to action {index}, but log.deeds has {action_count} actions"

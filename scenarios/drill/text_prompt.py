@@ -57,7 +57,7 @@ class TextPrompt:
             Verb.PIN: lambda: [f"  {' '.join(self._last_batch().observation.files)}"],
             Verb.UNPIN: lambda: queries.format_pins(session.pins),
             Verb.SEVERITY: lambda: [f"  {level}  {meaning}" for level, meaning in SEVERITIES.items()],
-            Verb.DETAIL: lambda: self._detail_question() or ["  this drill asks for no detail"],
+            Verb.DETAIL: lambda: self._detail_question() or ["  this drill has no detail question"],
         }
 
     def execute(self, line: str) -> list[str]:

@@ -18,7 +18,7 @@ FILES = {
     "checkout.py": "a client process",
     "orders.py": "a server process",
     "workload.py": "the input of a run",
-    "oracle.py": "the check of a finished run",
+    "oracle.py": "the correctness check for each run",
 }
 
 

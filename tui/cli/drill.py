@@ -262,7 +262,7 @@ def _resumed_slug(checkpoint: ClaimedCheckpoint, named: str) -> str:
 
     slug = checkpoint.log.plan.slug
     if named not in ("", slug):
-        raise UsageError(f"the disconnected drill is not a drill of {named}; resume it with `faultline drill --join`")
+        raise UsageError(f"the disconnected drill is not {named}; resume it with `faultline drill --join`")
     try:
         find_entry(slug)
     except UsageError:

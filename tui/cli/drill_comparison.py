@@ -78,7 +78,7 @@ def list_notes(result_set: ResultSet) -> Iterator[str]:
         yield f"* Not comparable, and left out of averages ({format_count(count, 'drill')}): {reason}."
     if result_set.duplicates:
         files = ", ".join(dict.fromkeys(result_set.duplicates))
-        yield f"Ignored {format_count(len(result_set.duplicates), 'duplicate')} of a drill already read, in {files}."
+        yield f"Ignored {format_count(len(result_set.duplicates), 'duplicate')} in {files}: each drill is counted once."
 
 
 def _wrap(text: str, first: str, rest: str) -> list[str]:
@@ -159,7 +159,7 @@ def _average_lines(comparison: Comparison) -> Iterator[str]:
 
 
 def _weak_area_lines(comparison: Comparison) -> Iterator[str]:
-    yield f"Weak areas, scoring rules {comparison.rules} (parts and families below {WEAK_PERCENT}%)"
+    yield f"Weak areas, scoring rules {comparison.rules} (score parts and incident families below {WEAK_PERCENT}%)"
     for name, summary in _summaries(comparison):
         areas = {
             "parts": _format_percents(summary.weak_parts),

@@ -54,7 +54,7 @@ class ResultSink:
             if file:
                 _check_writable(file)
         except OSError as error:
-            raise UsageError(f"--out: cannot write {file}: {error.strerror}; choose another with --out") from None
+            raise UsageError(f"--out: cannot write {file}: {error.strerror}; choose another path") from None
 
     def add(self, drill: SavedDrill) -> None:
         """Accept a result. A failed write is recorded in `errors`, so that the debrief is still shown."""

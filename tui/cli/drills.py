@@ -242,7 +242,9 @@ def _describe_incomparability(drill: SavedDrill, newest_rules: int) -> str:
     if not drill.has_final_score:
         return ""
     is_older = drill.log.rules != newest_rules
-    return describe_comparability(drill) or (f"scored under the earlier rules {drill.log.rules}" if is_older else "")
+    return describe_comparability(drill) or (
+        f"scored under earlier rules (version {drill.log.rules})" if is_older else ""
+    )
 
 
 def _newest_rules(drills: Iterable[SavedDrill]) -> int:

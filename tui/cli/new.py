@@ -29,7 +29,7 @@ def command(directory: str, as_json: bool) -> int:
     from scenarios.spec.parts import suggest_slug
 
     if not directory:
-        raise UsageError("DIR is empty: name the directory to create, such as my-incident")
+        raise UsageError("DIR is an empty string: name the directory to create, such as my-incident")
     path = Path(os.path.expanduser(directory))
     resolved = Path(os.path.realpath(absolute(path)))
     require_utf8(resolved)

@@ -41,7 +41,7 @@ SLOW_LEADER = Cause(
 PACKET_LOSS = Cause(
     "packet_loss",
     "Heavy packet loss on the links between replicas",
-    "with packet loss, some messages still arrive, so suspicions clear again and replication lag rises and falls",
+    "with packet loss, some messages still arrive, so nodes are suspected only briefly and replication lag varies",
 )
 CLOCK_SKEW = Cause(
     "clock_skew",

@@ -258,7 +258,7 @@ def _detection(facts: IncidentFacts) -> Iterator[str]:
     for onset in [batch for batch in facts.log.batches if batch.affected and (batch.invalid or not batch.clean)][:1]:
         delay_s = -facts.offset_s(onset.began_s)
         delay = f"{format_duration(abs(delay_s))} {'after' if delay_s >= 0 else 'before'}"
-        which = "a run of the incident without a valid result" if onset.invalid else "the first batch with impact"
+        which = "an affected batch with no valid result" if onset.invalid else "the first batch with impact"
         items.append(f"Time to detect: {delay} the start of {which} (batch {onset.number})")
     if others := dict.fromkeys(alert.name for alert in later if alert.name != first.name):
         items.append(f"Further alerts: {', '.join(others)}")

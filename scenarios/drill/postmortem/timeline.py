@@ -102,7 +102,7 @@ def _action_events(facts: IncidentFacts, record: ActionRecord) -> Iterator[Event
         is_pending = facts.confirmed_s is None or record.at_s < facts.confirmed_s
         yield record.at_s, "Marked as resolved, pending confirmation" if is_pending else "Incident resolved"
     elif verb == Verb.RESOLVE:
-        yield record.at_s, "Attempt to resolve rejected: no clean batch showed a recovery"
+        yield record.at_s, "Attempt to resolve rejected: recovery had not been observed"
     elif verb in _ACTION_TEXTS and (verb != Verb.ACKNOWLEDGE or record is facts.first_action(Verb.ACKNOWLEDGE)):
         yield record.at_s, _ACTION_TEXTS[verb].format(argument)
 

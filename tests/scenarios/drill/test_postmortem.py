@@ -114,7 +114,7 @@ def test_unserved_requests_and_invalid_batches_are_stated() -> None:
 
 def test_detection_counts_from_an_unmeasured_batch_that_precedes_the_impact() -> None:
     found = sections(build_drill("..!✖"))
-    assert "3 s after the start of a run of the incident without a valid result (batch 3)" in found["Detection"]
+    assert "3 s after the start of an affected batch with no valid result (batch 3)" in found["Detection"]
     assert "excludes 1 run" in found["Summary"]
 
 

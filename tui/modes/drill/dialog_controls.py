@@ -18,7 +18,7 @@ from tui.state import Prompt, hints
 RESOLVE_SUMMARY_HINT = "Optional: state the root cause. Press enter to resolve or esc to go back."
 SUMMARY_HINT = "Summarize the incident in one sentence. Press enter to save or esc to cancel."
 UPDATE_HINT = "State the impact and what you are doing about it. Press enter to post or esc to cancel."
-DETAIL_HINT = "Type the name that the logs or changes show. Press enter to save, or esc to answer later."
+DETAIL_HINT = "Type the name as shown in LOG or CHANGES. Press enter to save, or esc to answer later."
 
 
 class DialogControls:
@@ -145,7 +145,7 @@ class DialogControls:
     def prompt_for_detail(self) -> None:
         view = self._console.view
         if not view.detail_question:
-            self._dashboard.show_toast("this drill asks for no detail")
+            self._dashboard.show_toast("this drill has no detail question")
             return
         preview = hints(view.detail_question, DETAIL_HINT)
         self._store.dispatch(r.PromptOpened(Prompt("detail:", "Detail:", view.detail, preview)))

@@ -145,7 +145,7 @@ ACTIONS = (
         key_label="/",
         group="drill",
         label="Search",
-        description="Search the logs of all batches for text, such as an order ID, a request ID or a level.",
+        description="Search the logs of all batches for text, such as an order ID, a request ID or a log level.",
         keywords="search the log",
     ),
     Action(

@@ -23,8 +23,8 @@ LEGENDS: dict[str, Legend] = {
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert cleared"),
             Symbol("↑ ↓", "warn", "metric is above or below its baseline"),
-            Symbol("█", "accent", "chart of a metric; the numbers above it are batches"),
-            Symbol("─", "axis", "baseline in a tall chart"),
+            Symbol("█", "accent", "metric chart, with batch numbers above it"),
+            Symbol("─", "axis", "baseline (tall charts only)"),
             Symbol("★", "accent", "pinned log line"),
             Symbol("·", "dim", "no events of this type in this batch"),
             Symbol("●", "accent", "current value or submitted diagnosis"),

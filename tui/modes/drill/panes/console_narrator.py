@@ -25,7 +25,7 @@ _DIALOG_ADVICE = {
     "hint": "Hints cost points in this drill, but in a real incident you should ask for help early.",
     "resolve": "Confirm that the service has recovered before you resolve the incident.",
     "severity": "Rate the customer impact: press 1, 2 or 3, then enter. You can change the severity later.",
-    "service": "An arrow leads from a component to those that it depends on. Press esc to go back.",
+    "service": "Arrows point from each component to its dependencies. Press esc to go back.",
     "pins": f"Keep the {PINS_MIN} to {PINS_MAX} lines that best show the incident. Irrelevant pins lower the score.",
 }
 
@@ -94,7 +94,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
     """Describe the effect of the trainee's changes, and the next step. Return None if there is nothing to verify."""
     if view.recovered and view.resolve_requested:
         more = " A comparison batch without your mitigations follows." if view.needs_comparison else ""
-        return f"The incident will be resolved when the running batch ends clean.{more}", "good"
+        return f"The incident will be resolved if the current batch is also clean.{more}", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"The last two batches had no violations. Press {keys}.", "good"
@@ -110,7 +110,7 @@ def _describe_outcome(view: DrillView) -> tuple[str, str] | None:
         return "The last batch had no violations. Wait for a second clean batch to confirm recovery.", "good"
     if last is None or trainee_changes[-1].effective_s > last.began_s:
         return (
-            "Mitigation submitted. Wait for the next batch to see its effect in the second row and in ALERTS.",
+            "Mitigation submitted. Wait for the next batch, then check its result and the ALERTS pane.",
             "text",
         )
     if not last.violations:
@@ -158,7 +158,7 @@ def _suggest_investigation(view: DrillView, ui: UiState) -> tuple[str, str]:
     elif is_focused(ui, "log") and view.pins:
         text = f"Pin {PINS_MIN} to {PINS_MAX} lines with e, then press d to diagnose. Press / to search all batches."
     elif is_focused(ui, "log"):
-        text = "Select a line that shows the cause or the impact with ↑ ↓, and press e to pin it. Enter follows an ID."
+        text = "Select a line (↑ ↓) that shows the cause or impact, and press e to pin it. Enter searches for its ID."
     elif is_focused(ui, "batch_metrics"):
         text = "↑ and ↓ mark deviations from the baseline. Select an event below the charts; enter shows its log lines."
     elif ui.of(DrillState).has_seen_metrics:

@@ -143,8 +143,8 @@ def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
         batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
-    steps = "resolve" if view.summary else "write an optional summary, and enter again to resolve"
-    running = ", and a running batch must also end clean" if view.is_batch_running else ""
+    steps = "resolve" if view.summary else "add an optional summary, then enter again to resolve"
+    running = "; the current batch must also be clean" if view.is_batch_running else ""
     explanation = (
         f"Press enter to {steps}. The drill ends after two consecutive clean batches{running}. "
         "If the latest batch is not clean, the incident stays open and you lose points."
