@@ -41,7 +41,7 @@ from cluster.telemetry.turns import DISK, ORDER, REQUEST, TIMER
 
 FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 _SEARCH_STEPS: Final = 1_000  # steps to simulate between two checks of a search
-NO_TURN_TEXT: Final = "no node event at this step (only client, timer or disk activity)"
+NO_TURN_TEXT: Final = "no protocol event at this step (only client, timer or disk activity)"
 _NON_MESSAGE_INPUTS: Final = {
     TIMER: "a timer on",
     DISK: "a disk write on",

@@ -55,7 +55,8 @@ def test_current_modules_do_not_load_the_table(runtime, search_path, tmp_path):
     names = [
         ".".join(file.with_suffix("").parts).removesuffix(".__init__") for file in files if file.stem != "__main__"
     ]
-    current = [name for name in names if name not in LAZY_MODULES and not name.startswith("tui.tools.bench.baselines.")]
+    standalone = ("tui.tools.bench.baselines.", "cluster.examples.")
+    current = [name for name in names if name not in LAZY_MODULES and not name.startswith(standalone)]
     run_code("\n".join(f"import {name}" for name in current), runtime, search_path)
     assert read_imports(tmp_path) & LAZY_MODULES == set()
 

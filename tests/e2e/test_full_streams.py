@@ -70,6 +70,10 @@ CASES = {
     "drill": Case("no-such", USAGE, has_output=False),
     "drills": Case(""),
     "config": Case(""),
+    "new": Case("{here}/my-incident"),
+    "validate": Case("{here}/nowhere", USAGE, has_output=False),
+    "own": Case("{here}/no-program --headless", USAGE, has_output=False),
+    "examples": Case(""),
 }
 
 

@@ -66,7 +66,7 @@ def _resolve_penalties(log: DrillLog) -> Iterator[_Penalty]:
             continue
         completed = [batch for batch in log.batches if batch.affected and batch.ended_s <= record.at_s]
         if not completed or not completed[-1].invalid:
-            yield index, Reason.PREMATURE_RESOLVE, "resolve before the service had recovered"
+            yield index, Reason.PREMATURE_RESOLVE, "attempt to resolve before recovery"
 
 
 def _hints(log: DrillLog) -> Iterator[_Penalty]:

@@ -197,7 +197,7 @@ def _unexplained_fix(log: DrillLog, parts: dict[str, float], pins: Sequence[Asse
     else:
         return
     lost = UNEXPLAINED_SHARE * (parts[IMPACT_PART] + parts[RECOVERY_PART])
-    yield Deduction(Reason.UNEXPLAINED_FIX, lost, f"impact and recovery earn a third without {missing}")
+    yield Deduction(Reason.UNEXPLAINED_FIX, lost, f"impact and recovery points cut to a third without {missing}")
 
 
 # ---- diagnosis and evidence

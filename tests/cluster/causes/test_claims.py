@@ -13,6 +13,7 @@ from cluster.causes import claims
 from cluster.causes.detector import suspicions
 from cluster.causes.gossip import heartbeats
 from cluster.causes.lab.protocols import PROTOCOLS
+from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.patterns import BECOMES, MESSAGE, event_types
 from cluster.causes.raft import claims as raft_claims
 from cluster.causes.raft import commitment, entries
@@ -32,7 +33,9 @@ def claim_types(base):
         yield from claim_types(kind)
 
 
-CLAIM_TYPES = tuple(claim_types(claims.Claim))
+# Only user-supplied nodes give rise to these claims, so the simulator cannot verify them. See own/test_run.py.
+OWN_CLAIM_TYPES = (claims.ChainCutOff, FaultDropped, NodeObserved)
+CLAIM_TYPES = tuple(kind for kind in claim_types(claims.Claim) if kind not in OWN_CLAIM_TYPES)
 WITH_BUGS = (
     Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",)),
     Setup(

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from cluster.causes import claims
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import FAN, FAULT, FOLD, LOSS, MESSAGE, build_rows
-from cluster.causes.own.claims import FaultDropped
+from cluster.causes.own.claims import FaultDropped, NodeObserved
 from cluster.causes.own.run import ObservedRun
 from cluster.telemetry import events as e
 from cluster.telemetry.traffic import DELIVERED, DROPPED, HELD, TYPES_MAX, MessagesLogged
@@ -50,6 +50,13 @@ def test_violation_lists_the_witness_and_the_faults_that_dropped_messages():
     _, witness, dropped = (reason.claim for reason in ask(lost_broadcast(), "why violation").reasons)
     assert witness.observation == "n1 never read 17"
     assert dropped == FaultDropped(dropped.step, 1, "cut n0 | n1,n2", 1, 4)
+
+
+def test_status_reports_the_process_state_of_nodes_but_not_of_clients():
+    trace = lost_broadcast().run().trace
+    explainer = trace.protocols.explainer
+    assert explainer.status(trace, "n1", 5) == (NodeObserved(5, "n1", "up", None),)
+    assert explainer.status(trace, "c1", 5) == ()
 
 
 def test_events_are_ordered_by_time_not_by_arrival():

@@ -66,7 +66,7 @@ def test_duplicate_field_is_rejected_even_if_another_record_lacks_it() -> None:
 
 def test_fast_path_matches_general_parser(monkeypatch: pytest.MonkeyPatch) -> None:
     rng = random.Random(15)
-    lines = generate_history(HistorySpec("", 200, 4, 2, REGISTER_OPERATIONS, unknown=0.1), 1).splitlines()
+    lines = generate_history(HistorySpec("", 200, 4, 2, REGISTER_OPERATIONS, unknown_probability=0.1), 1).splitlines()
     texts = [changed(rng.choice(lines), rng) + rng.choice(ENDS) for _ in range(3_000)]
     texts += ["\n".join((*lines[:4], changed(lines[4], rng), *lines[5:7])) for _ in range(1_000)]
     quick = [read(text) for text in texts]
