@@ -139,7 +139,7 @@ class Effects(msgspec.Struct, frozen=True):
         return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
 
     def describe_served(self, measurement: Measurement) -> str:
-        """Describe a change in the served share, such as "71% served, 41% unmitigated".
+        """Describe a change in the served share, such as "71% served, 41% without it".
 
         Return "" if the setting has no effect, or the shares differ by at most `SERVED_TOLERANCE`.
         """
@@ -148,7 +148,7 @@ class Effects(msgspec.Struct, frozen=True):
             or abs(measurement.served - self.unmitigated.served) <= SERVED_TOLERANCE
         ):
             return ""
-        return f"{measurement.served:.0%} served, {self.unmitigated.served:.0%} unmitigated"
+        return f"{measurement.served:.0%} served, {self.unmitigated.served:.0%} without it"
 
 
 def served_share(spec: IncidentSpec, outcome: Outcome) -> float:

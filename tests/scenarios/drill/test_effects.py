@@ -51,10 +51,10 @@ def test_throughput_is_shown_with_the_violations() -> None:
         served: in_doubt.describe_served(Measurement(("c=1",), "PASS", 0, served)) for served in (0.97, 0.71, 0.42, 0.0)
     }
     assert told == {
-        0.97: "97% served, 41% unmitigated",
-        0.71: "71% served, 41% unmitigated",
+        0.97: "97% served, 41% without it",
+        0.71: "71% served, 41% without it",
         0.42: "",
-        0.0: "0% served, 41% unmitigated",
+        0.0: "0% served, 41% without it",
     }
     assert in_doubt.describe_served(Measurement(("c=1",), "FAIL", 7, 0.46)) == "", "nothing came of it"
 

@@ -120,13 +120,13 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
 
 
 def _explain_served(measured: Effects, effect: Measurement) -> str:
-    """Describe how a setting changed the share of requests served, such as "71% served, 41% unmitigated".
+    """Describe how a setting changed the share of requests served, such as "71% served, 41% without it".
 
     If the setting is rated worse despite fewer violations, name the unserved requests as the reason.
     """
     shares = measured.describe_served(effect)
     if measured.classify(effect) is Rating.WORSENS and effect.violations < measured.unmitigated.violations:
-        return f"fewer violations, but it stops serving requests ({shares})"
+        return f"fewer violations, but fewer requests are served ({shares})"
     return shares
 
 

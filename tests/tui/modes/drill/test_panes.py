@@ -268,14 +268,14 @@ def test_setting_effect_and_reason_share_a_row() -> None:
     assert result is not None
     alone = (
         SettingEffect(
-            "protocol=saga", Rating.MITIGATES, 0, was_applied=False, served_note="71% served, 41% unmitigated"
+            "protocol=saga", Rating.MITIGATES, 0, was_applied=False, served_note="71% served, 41% without it"
         ),
     )
     view = replace(RECOVERED, debrief=replace(result, setting_effects=alone, unmitigated_violations=7))
     text = joined_text(mitigations.rows(view, ui_state(), 90, 12))
-    assert "protocol=saga 0 reduces impact: 71% served, 41% unmitigated" in text
+    assert "protocol=saga 0 reduces impact: 71% served, 41% without it" in text
     assert "no change 7" in text
-    assert "71% served, 41% unmitigated" in joined_text(mitigations.rows(view, ui_state(), 46, 12))
+    assert "71% served, 41% without it" in joined_text(mitigations.rows(view, ui_state(), 46, 12))
 
 
 def test_metrics_without_deviation_sort_naturally() -> None:
