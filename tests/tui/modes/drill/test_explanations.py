@@ -36,7 +36,7 @@ def test_batch_row_and_timeline_count_the_business_unit() -> None:
 def test_debrief_explains_a_worse_rating_with_fewer_violations() -> None:
     drill = score_and_save(finished_log(), CARD, None, blind=True)
     effects = build_debrief(drill, CARD, load_shipped(load_incident("token-bucket-burst").spec.slug)).setting_effects
-    assert [effect.setting for effect in effects if "stops serving" in effect.served_note] == ["capacity=1"]
+    assert [effect.setting for effect in effects if "fewer requests" in effect.served_note] == ["capacity=1"]
 
 
 def test_debrief_shows_the_declared_and_the_expected_severity() -> None:
