@@ -72,7 +72,7 @@ def format_comparison(result_set: ResultSet) -> str:
 def list_notes(result_set: ResultSet) -> Iterator[str]:
     """Yield what a reader must know to interpret the averages."""
     if len({result.drill.log.rules for result in result_set.results}) > 1:
-        yield "Scores under different scoring rules are not comparable, so each version has its own averages."
+        yield "Each version of the scoring rules has its own averages, because their scores are not comparable."
     excluded = Counter(filter(None, (exclusion_reason(result.drill) for result in result_set.results)))
     for reason, count in excluded.items():
         yield f"* Not comparable, and left out of averages ({format_count(count, 'drill')}): {reason}."

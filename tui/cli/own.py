@@ -55,8 +55,8 @@ Exit codes:
   0  passed
   1  violation, protocol error or missed expectation
   2  usage error
-  3  vacuous or inconclusive
-  4  a node did not start, or environment failure
+  3  inconclusive, or too little activity to check (vacuous)
+  4  node startup failure or environment failure
 """
 
 
