@@ -140,6 +140,13 @@ def test_baseline_run_does_not_page(card: IncidentSpec, real_runs: RealRuns) -> 
         assert quiet.alerts == () or quiet.violations.count
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("slug", ["token-bucket-burst", "pn-counter-oversell"])
+def test_baseline_load_alone_causes_no_violation(slug: str, real_runs: RealRuns) -> None:
+    """In these incidents the full workload causes violations without a fault, which would invalidate the baseline."""
+    assert real_runs.outcome(slug, "broken", without=("faults",)).violations.count == 0
+
+
 @each_pair
 def test_fixed_run_has_the_specified_throughput(card: IncidentSpec, real_runs: RealRuns) -> None:
     assert _served(card, real_runs.outcome(card.slug, "canonical").run_dir) >= SERVED_MIN

@@ -9,6 +9,7 @@ Process args:
     users: The workload: `user`, `requests`, and how many of those form the final `burst`.
     steady_ms: The duration of carol's traffic.
     warm_ms, idle_ms: The durations of mallory's initial traffic and of her idle period.
+    sends_burst: False in a run without faults, in which mallory stops after her initial traffic.
 """
 
 from __future__ import annotations
@@ -44,6 +45,8 @@ async def _send_with_burst(process: Process, traffic: Traffic, user: str, warmup
     await traffic.send_steadily(
         GATEWAY, user, split_into_pipelines(warmup, STEADY_PIPELINE_SIZE), process.args["warm_ms"]
     )
+    if not process.args.get("sends_burst", True):
+        return
     await asyncio.sleep(process.args["idle_ms"] / 1_000)
     process.trace("users.burst", user=user)
     async with asyncio.TaskGroup() as senders:
