@@ -300,11 +300,11 @@ def assess_change(drill: SavedDrill, record: ActionRecord) -> str:
     ]
     rating, served_note = rate_setting(drill.effects, record.action.argument)
     if rating is Rating.WORSENS and was_clean_with(drill.log, record.action.argument):
-        assessed.append(f"no impact with this drill's other settings, but on its own: {rating.text}")
+        assessed.append(f"no impact with this drill's other settings, but alone in a reference run: {rating.text}")
     elif rating is Rating.PART_OF_FIX:
         assessed.append(rating.text)
     elif rating is not None:
-        assessed.append(f"on its own: {rating.text}{f' ({served_note})' if served_note else ''}")
+        assessed.append(f"alone in a reference run: {rating.text}{f' ({served_note})' if served_note else ''}")
     return "; ".join(assessed)
 
 

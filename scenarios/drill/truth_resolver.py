@@ -89,7 +89,7 @@ class TruthResolver:
             details=() if drill.detail is None else self._add_raft_names(self._find_details(drill.detail)),
             impact=None if drill.impact is None else self._count_impact(drill.impact),
             faults=tuple(describe_faults(self._periods, self._records, self._observation.setup_ns)),
-            examples=tuple(EvidenceExample(*lines[0], rule.shows) for rule, lines in selected if lines and rule.shows),
+            examples=tuple(self._choose_example(rule, lines) for rule, lines in selected if lines and rule.shows),
         )
 
     # ---- evidence
@@ -101,6 +101,14 @@ class TruthResolver:
         if rule.gap:
             return list(self._find_lines_around_longest_gap(rule.gap))
         return self._select(rule)
+
+    def _choose_example(self, rule: EvidenceRule, lines: list[LineId]) -> EvidenceExample:
+        """Return the first selected line. For a gap, return the line that ends it: earlier lines show no symptom."""
+        if not rule.gap or len(lines) == 1:
+            return EvidenceExample(*lines[0], rule.shows)
+        timed = sorted((self._lines[line].at_ns, line) for line in lines)
+        _, (_, after_gap) = max(pairwise(timed), key=lambda pair: pair[1][0] - pair[0][0])
+        return EvidenceExample(*after_gap, rule.shows)
 
     def _find_default_evidence(self) -> Iterator[LineId]:
         """Yield the evidence of a spec without evidence tables, in addition to the lines that the oracle cites.

@@ -170,11 +170,14 @@ def _impact(facts: IncidentFacts) -> Iterator[str]:
         ended = facts.format_time(impacted[-1].ended_s)
         measured = format_count(len(facts.log.valid_affected), "batch", "batches")
         ongoing = ", and still ongoing when the drill ended" if impacted[-1] is facts.log.valid_affected[-1] else ""
+        at_least = "at least " if facts.unmeasured else ""
         items += [
             f"Total: {facts.meter.describe(impacted)}",
-            f"Duration: {format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
+            f"Duration: {at_least}{format_duration(facts.impact_duration_s)}, from {began} to {ended}{ongoing}",
             f"Extent: {len(impacted)} of {measured} of requests since the incident began ({format_batches(impacted)})",
         ]
+        if facts.spec.drill.impact is not None and facts.spec.drill.impact.expression:
+            items.append("Method: the total covers only the batches that failed the service's correctness checks")
         if facts.meter == ImpactMeter() and facts.meter.count(impacted):
             unit = facts.spec.drill.impact
             missing = f" This drill's log has no count of {unit.many}." if unit is not None else ""
@@ -313,7 +316,7 @@ def _evidence(facts: IncidentFacts) -> Iterator[str]:
     if pins:
         yield _bullets(items)
     for batch in [batch for batch in facts.impacted if batch.truth.examples][:1]:
-        yield "The first log line of each symptom (batch:file:line):"
+        yield "An example log line for each symptom (batch:file:line):"
         yield _bullets(
             f"{markdown_code(f'{batch.number}:{example.file}:{example.number}')}: {escape_markdown(example.shows)}"
             for example in batch.truth.examples

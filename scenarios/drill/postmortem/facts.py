@@ -101,7 +101,12 @@ class IncidentFacts:
         request = last_action(self.log.actions, Verb.RESOLVE)
         if request is None or self.confirmed_s is None or not self.is_resolve_accepted(request):
             return None
-        return max(request.at_s, self.confirmed_s)
+        return max(self.accepted_s(request), self.confirmed_s)
+
+    def accepted_s(self, request: ActionRecord) -> float:
+        """Return the earliest time at which a `resolve` can take effect: it waits for a running batch to end."""
+        running = (batch.ended_s for batch in self.log.batches if batch.began_s < request.at_s < batch.ended_s)
+        return next(running, request.at_s)
 
     def is_resolve_accepted(self, request: ActionRecord) -> bool:
         return is_resolve_accepted(self.log.valid_affected, request.at_s)

@@ -99,7 +99,7 @@ def _action_events(facts: IncidentFacts, record: ActionRecord) -> Iterator[Event
     elif verb == Verb.DIAGNOSE:
         yield record.at_s, f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
     elif verb == Verb.RESOLVE and facts.is_resolve_accepted(record):
-        is_pending = facts.confirmed_s is None or record.at_s < facts.confirmed_s
+        is_pending = facts.confirmed_s is None or record.at_s < max(facts.confirmed_s, facts.accepted_s(record))
         yield record.at_s, "Marked as resolved, pending confirmation" if is_pending else "Incident resolved"
     elif verb == Verb.RESOLVE:
         yield record.at_s, "Attempt to resolve rejected: recovery had not been observed"

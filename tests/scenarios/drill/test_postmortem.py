@@ -323,3 +323,12 @@ def test_detail_that_differs_between_batches_is_stated_for_one_batch() -> None:
     drill = build_drill("..✖✖✓✓", *GOOD_RESPONSE)
     batches = [replace(one, truth=replace(one.truth, details=(f"w{one.number}",))) for one in drill.log.batches]
     assert "Answer for batch 3: w3." in sections(with_log(drill, batches=tuple(batches)))["Root cause"]
+
+
+def test_resolve_during_a_batch_takes_effect_when_the_batch_ends() -> None:
+    drill = build_drill("..✖✖✓✓✓", *GOOD_RESPONSE)
+    last = drill.log.batches[-1]
+    *earlier, resolve = drill.log.actions
+    drill = with_log(drill, actions=(*earlier, replace(resolve, at_s=last.began_s + 1)))
+    assert drill.spec is not None
+    assert IncidentFacts(drill, drill.spec).resolved_s == last.ended_s

@@ -241,3 +241,8 @@ def test_detail_matching(answer, details, expected):
 def test_answer_may_repeat_the_words_of_the_question():
     assert matches_detail("the reports pool was exhausted", ["reports"], "Which pool was exhausted?")
     assert not matches_detail("the reports pool was exhausted", ["reports"])
+
+
+def test_example_of_a_gap_is_the_line_that_ends_it(outcome):
+    rule = EvidenceRule(gap="w1", shows="w1 resumes")
+    assert resolve(outcome, evidence=(rule,)).examples == (EvidenceExample("trace/w1", 5, "w1 resumes"),)
