@@ -302,7 +302,7 @@ class DrillSession:
 
     @property
     def live_observation(self) -> BatchObservation | None:
-        """What the trainee can see of the running batch so far; None between batches."""
+        """The logs and metrics of the running batch so far, as the trainee sees them; None between batches."""
         if not self._journal.running:
             return None
         return replace(self._driver.observe(live=True), setup_s=self._journal.batch_offset_s)
