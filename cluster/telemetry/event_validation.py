@@ -28,6 +28,7 @@ LAST_TIME_TOLERANCE_US: Micros = 24 * 3_600 * SECOND
 # The longest text in any event is the response to a `get`: a value and a few words.
 TEXT_CHARS_MAX: Final = VALUE_BYTES_MAX + 4_096
 
+_SERVER_PORTS_MAX = 128
 _ROLES = frozenset(map(str, Role))
 
 
@@ -125,7 +126,21 @@ def _is_possible_lab(lab: e.LabOpened, known: frozenset[NodeId]) -> bool:
     """Return whether the lab's parameters are valid. Panes scale by them."""
     is_valid_id = _is_own_node_id if lab.kind == traffic.OWN else is_node_id
     named = 0 < len(lab.nodes) == len(known) and all(map(is_valid_id, lab.nodes)) and known.issuperset(lab.voters)
+    if lab.servers and not _are_possible_servers(lab):
+        return False
     return named and 0 < lab.threshold < math.inf and lab.fanout >= 0 and (not lab.tuning or lab.tuning.is_plausible)
+
+
+def _are_possible_servers(lab: e.LabOpened) -> bool:
+    return tuple(server.node for server in lab.servers) == lab.nodes and all(
+        len(server.ports) <= _SERVER_PORTS_MAX
+        and len(server.command) <= LINE_CHARS_MAX
+        and all(
+            len(text) <= LINE_CHARS_MAX
+            for text in (server.name, server.group, server.client, *(port.name for port in server.ports))
+        )
+        for server in lab.servers
+    )
 
 
 def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:

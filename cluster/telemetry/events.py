@@ -26,6 +26,7 @@ from cluster.telemetry.membership_events import MembershipReported as Membership
 from cluster.telemetry.membership_events import NodeAdded as NodeAdded
 from cluster.telemetry.membership_events import NodeReady as NodeReady
 from cluster.telemetry.membership_events import SnapshotSaved as SnapshotSaved
+from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.traffic import BUILT_IN, TrafficEvent
 from cluster.telemetry.violations import ViolationDetail
 
@@ -263,6 +264,8 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     program: str = ""  # the command line of user-supplied nodes, for display
     log_dir: str = ""  # where their stderr is kept after the run
     consistency: tuple[str, ...] = ()  # the models for their transactions; empty for the default
+    # If the lab runs a server file, one entry per node. `program` is then the file's path, and `workload` may be "".
+    servers: tuple[ServerInfo, ...] = ()
 
 
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):

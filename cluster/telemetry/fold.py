@@ -118,6 +118,9 @@ def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     detail = f"{node_count}, {voter_count}, quorum {event.quorum}, profile {event.profile}"
     if event.kind == t.OWN:
         detail = f"{node_count} of {event.program}, workload {event.workload}"
+    if event.servers:
+        names = ", ".join(f"{server.node} {server.name}" for server in event.servers)
+        detail = f"{event.program}: {names}; workload {event.workload or 'none'}"
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
 
@@ -174,7 +177,8 @@ def _unexpected_exit(view: ClusterView, event: e.UnexpectedExit) -> ClusterView:
 
 def _node_ready(view: ClusterView, event: e.NodeReady) -> ClusterView:
     if view.is_own:
-        return _add_log_line(view, event.at_us, event.node, "READY", "acknowledged init", pid=event.pid)
+        text = "passed its readiness check" if view.servers else "acknowledged init"
+        return _add_log_line(view, event.at_us, event.node, "READY", text, pid=event.pid)
     entries = "1 entry" if event.recovered == 1 else f"{event.recovered} entries"
     recovered = f"recovered term {event.term} and {entries}" if event.term else "empty disk"
     return _add_log_line(

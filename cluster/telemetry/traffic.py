@@ -92,6 +92,8 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
         round_trip_us: The smoothed time from a request to this node until its response, or 0 if not measured.
         unsolicited: The node's responses to clients that matched no request.
         is_throttled: Whether the router has stopped reading the node's stdout because a receiver's queue is full.
+        role: The result of a server's role probe (see `cluster.telemetry.servers`). Several servers can be leaders.
+        term: The term in that result, or 0.
     """
 
     node: NodeId
@@ -105,12 +107,17 @@ class NodeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     cpu_percent: float = 0.0
     memory_bytes: int = 0
     is_throttled: bool = False
+    role: str = ""
+    term: int = 0
 
 
 class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """The totals and current rates of one direction between two nodes, a node and a service, or a node and `CLIENTS`.
 
     `sent` includes dropped messages. `fault` is the ID of the last fault that dropped one, or 0.
+
+    Between servers, a "message" is one read from a TCP connection, and `dropped` counts the reads and connections that
+    a partition blocked. `bytes_per_s` is measured only for servers.
     """
 
     source: str
@@ -123,6 +130,7 @@ class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
     sent_per_s: float
     dropped_per_s: float
     fault: int
+    bytes_per_s: float = 0.0
 
 
 class TypeTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
@@ -190,11 +198,15 @@ class StdinWritten(msgspec.Struct, frozen=True, array_like=True, tag="stdin"):
 
 
 class PhaseChanged(msgspec.Struct, frozen=True, array_like=True, tag="phase"):
-    """The run entered a new phase. For `FAILED`, `detail` is the error message."""
+    """The run entered a new phase. For `FAILED`, `detail` is the error message.
+
+    `is_usage_error` is set if the cause of a failure is the user's configuration rather than the environment.
+    """
 
     at_us: Micros
     phase: str
     detail: str = ""
+    is_usage_error: bool = False
 
 
 class Intervened(msgspec.Struct, frozen=True, array_like=True, tag="manual"):
@@ -250,6 +262,7 @@ class TrafficView(msgspec.Struct, frozen=True):
         started_us: When the workload started, which is time zero of scripts; 0 before that.
         messages: The newest messages, by ID.
         held: The messages that are held now, by ID, even if `messages` no longer has them.
+        is_usage_error: Whether `failure` is a usage error (exit code 2) rather than an environment failure.
     """
 
     phase: str = STARTING
@@ -264,6 +277,7 @@ class TrafficView(msgspec.Struct, frozen=True):
     interventions: tuple[Intervened, ...] = ()
     interception: InterceptionChanged = InterceptionChanged(0)
     result: RunChecked | None = None
+    is_usage_error: bool = False
 
 
 def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
@@ -290,7 +304,8 @@ def fold_traffic(traffic: TrafficView, event: TrafficEvent) -> TrafficView:
 def _with_phase(traffic: TrafficView, event: PhaseChanged) -> TrafficView:
     if event.phase == RUNNING:
         return replace(traffic, phase=RUNNING, started_us=event.at_us)
-    return replace(traffic, phase=event.phase, failure=event.detail if event.phase == FAILED else "")
+    failure = event.detail if event.phase == FAILED else ""
+    return replace(traffic, phase=event.phase, failure=failure, is_usage_error=event.is_usage_error)
 
 
 def _with_messages(traffic: TrafficView, event: MessagesLogged) -> TrafficView:

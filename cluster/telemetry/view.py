@@ -30,6 +30,7 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
+from cluster.telemetry.servers import ServerInfo
 from cluster.telemetry.traffic import OWN, TrafficView
 
 LOG_LINES_MAX = 1_000
@@ -326,6 +327,15 @@ class ClusterView(msgspec.Struct, frozen=True):
     def is_own(self) -> bool:
         """Whether the lab runs a user's own nodes instead of the built-in ones."""
         return self.lab is not None and self.lab.kind == OWN
+
+    @property
+    def servers(self) -> tuple[ServerInfo, ...]:
+        """The servers, if the lab runs a server file. `is_own` is then true as well."""
+        return () if self.lab is None else self.lab.servers
+
+    def name_of(self, node: NodeId) -> str:
+        """Return a server's name, such as "etcd2". Any other node ID is returned unchanged."""
+        return next((server.name for server in self.servers if server.node == node), node)
 
     @property
     def dialect(self) -> Dialect:

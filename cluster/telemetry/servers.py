@@ -1,0 +1,75 @@
+"""Describes the servers of a lab that runs a server file (`faultline own etcd.toml`).
+
+Events and views identify each server by its node ID: n1, n2 and so on, in file order. `LabOpened.servers` maps those
+IDs to the names and addresses. Recordings decode these structs by position: append new fields, and give them defaults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Final
+
+import msgspec
+
+from cluster.core.types import NodeId
+
+HOST: Final = "127.0.0.1"
+
+# The values of `NodeTraffic.role`. It is "" for a server that has no role probe, is down or is not ready yet.
+LEADER: Final = "leader"
+FOLLOWER: Final = "follower"
+UNRESPONSIVE: Final = "unresponsive"
+
+
+class ServerPort(msgspec.Struct, frozen=True, array_like=True):
+    """A named port on which a server listens, and the port of the proxy in front of it, or 0 if there is none."""
+
+    name: str
+    port: int
+    proxy_port: int = 0
+
+    @property
+    def address(self) -> str:
+        return f"{HOST}:{self.port}"
+
+    @property
+    def proxy_address(self) -> str:
+        """The proxy's address, or "". A connection to it that does not come from a server is never partitioned."""
+        return f"{HOST}:{self.proxy_port}" if self.proxy_port else ""
+
+
+class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
+    """One server instance.
+
+    Attributes:
+        name: The instance's name, such as "etcd2".
+        group: The name of its `[server.NAME]` table, such as "etcd".
+        client: The URL that the workload uses, such as "etcd://127.0.0.1:15002"; "adapter" for a program; or "".
+        command: The command line, for display.
+        has_role: Whether it has a role probe.
+    """
+
+    node: NodeId
+    name: str
+    group: str
+    ports: tuple[ServerPort, ...] = ()
+    client: str = ""
+    command: str = ""
+    has_role: bool = False
+
+    @property
+    def client_address(self) -> str:
+        """The HOST:PORT for a user's client: that of `client`, the port named "client" or the first port, or ""."""
+        if "://" in self.client:
+            return self.client.partition("://")[2].partition("/")[0]
+        preferred = [port for port in self.ports if port.name == "client"] or self.ports
+        return preferred[0].address if preferred else ""
+
+
+def map_targets(servers: Iterable[ServerInfo]) -> dict[str, tuple[NodeId, ...]]:
+    """Return the nodes that each name selects in a command. The name of a group selects all its instances."""
+    targets: dict[str, tuple[NodeId, ...]] = {}
+    for server in servers:
+        for name in dict.fromkeys((server.name.lower(), server.group.lower())):
+            targets[name] = (*targets.get(name, ()), server.node)
+    return targets
