@@ -12,6 +12,7 @@ SETTINGS_BYTES_MAX: Final = 64 * KIB
 # Small JSON files that faultline writes itself: saved UI choices, effects.json, group.json, version.json.
 STATE_BYTES_MAX: Final = 4 * MIB
 SPEC_BYTES_MAX: Final = MIB  # an incident spec
+SERVER_FILE_BYTES_MAX: Final = 256 * KIB
 SCRIPT_BYTES_MAX: Final = MIB
 DRILL_LINE_CHARS_MAX: Final = 4_096  # one command of a drill, typed or in a script
 DRILL_BYTES_MAX: Final = 16 * MIB  # a saved drill
@@ -36,6 +37,11 @@ HISTORY_VALUE_DIGITS_MAX: Final = 4_300  # Python's default limit for converting
 SPEC_NUMBER_MAX: Final = 2**64 - 1  # the magnitude of a number in an incident spec
 TOML_ITEMS_MAX: Final = 100_000
 JSON_ITEMS_MAX: Final = 8_000_000
+
+# Server files.
+SERVERS_MAX: Final = 32
+SERVER_PORTS_MAX: Final = 8  # per server
+SERVER_EXPANDED_CHARS_MAX: Final = 1_000_000  # all strings of all servers, after placeholders are replaced
 
 
 def format_size(size_bytes: int) -> str:

@@ -1,0 +1,127 @@
+"""The contents of a server file, with one `Server` per process.
+
+The same structs describe a server before and after `placeholders.expand_servers`. Before, their strings are templates.
+"""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+import msgspec
+
+from cluster.core.types import NodeId
+
+LOOPBACK: Final = "127.0.0.1"
+
+
+class Probe(msgspec.Struct, frozen=True, kw_only=True):
+    """A request to a server, and the regular expressions to search for in the response.
+
+    Attributes:
+        url: `tcp://HOST:PORT` or `http://HOST:PORT/PATH`, on the loopback interface.
+        payload: The text to send over TCP, or the body of an HTTP POST. None: send nothing, or use GET.
+        expect: For `ready`, matches when the server is ready. "": a TCP connection, or HTTP status 2xx, is enough.
+        leader: For `role`, matches when the server is a leader.
+        term: For `role`, captures the term in its first group. "": terms are unknown.
+    """
+
+    url: str
+    payload: str | None = None
+    expect: str = ""
+    leader: str = ""
+    term: str = ""
+
+    @property
+    def is_http(self) -> bool:
+        return self.url.startswith("http://")
+
+    @property
+    def port(self) -> int:
+        """The port on `LOOPBACK`. Valid only after expansion."""
+        return int(self.url.split("/")[2].rpartition(":")[2])
+
+    @property
+    def path(self) -> str:
+        """The HTTP request target, including the query."""
+        return "/" + "".join(self.url.split("/", 3)[3:])
+
+
+class Client(msgspec.Struct, frozen=True, kw_only=True):
+    """How the workload reaches a server: a built-in protocol at `address` (HOST:PORT), or an adapter's `command`."""
+
+    kind: Literal["etcd", "redis", "adapter"]
+    address: str = ""
+    command: tuple[str, ...] = ()
+
+    @property
+    def port(self) -> int:
+        """The port on `LOOPBACK`. Valid only after expansion, and not for an adapter."""
+        return int(self.address.rpartition(":")[2])
+
+
+class EachTemplate(msgspec.Struct, frozen=True):
+    """The template that `{each.NAME}` expands once per instance, and the text between the results."""
+
+    text: str
+    separator: str = ","
+
+
+class Server(msgspec.Struct, frozen=True, kw_only=True):
+    """One server process, after `extends`, `extra_args` and `count` have been applied.
+
+    Attributes:
+        node: The ID in commands and events: n1, n2 … in file order.
+        name: The name of the instance, such as "etcd2".
+        group: The NAME of its `[server.NAME]` table.
+        index: Its position in the group, from 1.
+        files: The contents of the files to write before the first start, by path relative to the data directory.
+        depends_on: The nodes that must be ready before this one starts.
+        ports: The names of the ports to allocate.
+        proxied: The names in `ports` that also need a proxy.
+        ready: None if the server has no ports, and so is ready once it has started.
+        is_leader_only: Whether the workload uses this server only while it is a leader (`target = "leader"`).
+        address: The HOST:PORT at which applications connect, or "" if the server has no ports.
+        install: How to install the program, for the error that reports it missing.
+    """
+
+    node: NodeId
+    name: str
+    group: str
+    index: int = 1
+    command: tuple[str, ...]
+    env: dict[str, str] = {}
+    files: dict[str, str] = {}
+    each: dict[str, EachTemplate] = {}
+    depends_on: tuple[NodeId, ...] = ()
+    ports: tuple[str, ...] = ()
+    proxied: tuple[str, ...] = ()
+    ready: Probe | None = None
+    role: Probe | None = None
+    client: Client | None = None
+    is_leader_only: bool = False
+    address: str = ""
+    install: str = ""
+
+
+class ServerFile(msgspec.Struct, frozen=True, kw_only=True):
+    """A validated server file. `path` is the name that messages use. The dependencies of `servers` have no cycle."""
+
+    path: str
+    workload: str = "lin-kv"
+    servers: tuple[Server, ...]
+
+    @property
+    def nodes(self) -> tuple[NodeId, ...]:
+        return tuple(server.node for server in self.servers)
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        return tuple(server.name for server in self.servers)
+
+
+class Allocation(msgspec.Struct, frozen=True, kw_only=True):
+    """The resources of one server: its data directory, and the numbers of its ports and proxy ports by port name."""
+
+    data_dir: str
+    ports: dict[str, int] = {}
+    proxy_ports: dict[str, int] = {}
