@@ -330,7 +330,7 @@ def _run_text_drill(options: DrillOptions, plan: Plan, actions: tuple[DrillActio
         trainee=options.trainee,
         result_file=options.result_file,
     ):
-        log = asyncio.run(_run_in_text_mode(session, spec, plan, interactive=interactive))
+        log = asyncio.run(_run_in_text_mode(session, options, plan, interactive=interactive))
     drill = score_and_save(log, spec, None, blind=options.blind, trainee=options.trainee)
     options.on_finished(drill)
     if options.history_dir is not None:
@@ -394,6 +394,7 @@ async def _run_console(drill: DrillRun, ui: UiState, theme: str) -> bool:
     from scenarios.drill.history import list_resumable
     from tui.app import DashboardOptions, FaultlineApp
     from tui.cli.dashboard import build_app, run_app
+    from tui.modes.drill.handle import open_sole_handle
     from tui.modes.drill.mode import DrillMode
 
     def begin(app: FaultlineApp) -> None:
@@ -404,7 +405,7 @@ async def _run_console(drill: DrillRun, ui: UiState, theme: str) -> bool:
             )
 
     session = IdleSession()
-    app = build_app(session, EMPTY, ui, theme, DashboardOptions([DrillMode(drill)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([DrillMode(open_sole_handle(drill))], begin))
     interrupted = True
     try:
         interrupted = bool(await run_app(app, session)) or _is_terminal_lost()
@@ -413,7 +414,7 @@ async def _run_console(drill: DrillRun, ui: UiState, theme: str) -> bool:
         await drill.close(keep_checkpoint=interrupted)
 
 
-async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Plan, *, interactive: bool) -> DrillLog:
+async def _run_in_text_mode(session: DrillSession, options: DrillOptions, plan: Plan, *, interactive: bool) -> DrillLog:
     """Run the drill in text mode and return its log. With `interactive`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
     from scenarios.drill.attach import serve_drill
@@ -422,6 +423,7 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 
+    spec = options.spec
     prompt = TextPrompt(session, spec, plan)
 
     def on_input() -> None:
@@ -452,7 +454,7 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
             print(f"  {session.progress}", flush=True)
         watcher.start()
     try:
-        async with serve_drill(session, spec, plan) as server:
+        async with serve_drill(session, spec, plan) as server, options.around_session(session):
             log = await session.run()
             server.end(f"drill finished; root cause: {plan.root_cause}")
             return log

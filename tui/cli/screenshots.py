@@ -115,6 +115,7 @@ def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
 async def _capture_drill(runs: Path, out: Path) -> None:
     """Run a real drill until its first alert, and capture the on-call console."""
     from scenarios.drill.factory import load_drill_spec
+    from tui.modes.drill.handle import open_sole_handle
     from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write
@@ -142,7 +143,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
             screenshot = await capture_dashboard(
-                EMPTY, shot.size, (), UiState(screen="console", has_lab=False), drill=drill
+                EMPTY, shot.size, (), UiState(screen="console", has_lab=False), drill=open_sole_handle(drill)
             )
         await drill.close()
     if screenshot is None:

@@ -29,7 +29,7 @@ _CONFIRMATIONS: dict[str, str] = {
 
 
 class Drill(Protocol):
-    """The drill that the controller drives. `tui.modes.drill.run.DrillRun` implements and documents the methods."""
+    """The drill that the controller drives. `tui.modes.drill.handle.DrillHandle` implements it."""
 
     view: DrillView
     on_change: Callable[[DrillView], None]  # called after every change of `view`

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -64,6 +65,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         result_file: The file that `--out` names.
         on_finished: Called with each drill as soon as it is scored. It must not raise.
         theme: The console's color theme; "" for the configured one.
+        around_session: Returns a context that is active while the given session runs.
     """
 
     spec: IncidentSpec
@@ -82,10 +84,17 @@ class DrillOptions(msgspec.Struct, frozen=True):
     on_finished: Callable[[SavedDrill], None] = lambda drill: None
     theme: str = ""
     ascii_only: bool = False
+    around_session: Callable[[DrillSession], AbstractAsyncContextManager[object]] = lambda session: nullcontext()
 
 
 class DrillRun:
-    """Runs one drill at a time and executes the trainee's commands. Calls `on_change(view)` after every change."""
+    """Runs one drill at a time and executes the trainee's commands. Calls `on_change(view)` after every change.
+
+    It holds no state of any console. Each console uses it through its own `tui.modes.drill.handle.DrillHandle`.
+
+    Attributes:
+        search_lock: Held during a search, so that the searches of all consoles together use one thread.
+    """
 
     def __init__(self, options: DrillOptions) -> None:
         self._options = options
@@ -94,10 +103,7 @@ class DrillRun:
         self._session = self._new_session()
         self._began_s = time.monotonic()
         self._archive = archive_logs(self._session)
-        self._search_lock = asyncio.Lock()
-        self._search_phrase = ""  # the latest that was requested
-        self._search_result = SearchResult()
-        self._older_batch: Batch | None = None
+        self.search_lock = asyncio.Lock()
         self._failure = ""
         self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
@@ -134,13 +140,11 @@ class DrillRun:
                 checkpoint=None,
             )
             self._plan = self._new_plan()
-            self._older_batch = None
             self._failure = ""
         self._task = asyncio.current_task()
         self._ended.clear()
         self._session = self._new_session()
         self._archive = archive_logs(self._session)
-        self._search_result = SearchResult()
         self._began_s = time.monotonic()
         self.view = NO_DRILL
         options = self._options
@@ -187,7 +191,7 @@ class DrillRun:
 
     async def _run_session(self) -> DrillLog:
         """Run the drill session while updating the view periodically."""
-        async with asyncio.TaskGroup() as tasks:
+        async with self._options.around_session(self._session), asyncio.TaskGroup() as tasks:
             reporter = tasks.create_task(self._report_progress())
             try:
                 return await self._session.run()
@@ -227,21 +231,16 @@ class DrillRun:
         """Return the help lines for a partly typed command."""
         return explain_line(text, self._options.spec, self._plan)
 
-    async def load_batch(self, batch: int) -> None:
-        """Load the log of an older batch."""
-        result = next((result for result in reversed(self._session.batches) if result.number == batch), None)
-        if result is not None:
-            observation = await asyncio.to_thread(self._archive.read, result)
-            self._older_batch = replace(_batch_view(result), observation=observation)
-            self._update_view()
+    async def read_batch(self, number: int) -> Batch | None:
+        """Return a completed batch with its log, or None if there is no such batch."""
+        result = next((result for result in reversed(self._session.batches) if result.number == number), None)
+        if result is None:
+            return None
+        return replace(_batch_view(result), observation=await asyncio.to_thread(self._archive.read, result))
 
-    async def search(self, phrase: str) -> None:
-        """Search the completed batches in a thread. A search that a newer one supersedes while it waits is skipped."""
-        self._search_phrase = phrase
-        async with self._search_lock:
-            if phrase == self._search_phrase:
-                self._search_result = await asyncio.to_thread(self._archive.search, [*self._session.batches], phrase)
-                self._update_view()
+    async def search(self, phrase: str) -> SearchResult:
+        """Search the completed batches in a thread."""
+        return await asyncio.to_thread(self._archive.search, [*self._session.batches], phrase)
 
     def write_post_mortem(self) -> str:
         """Write the post-mortem to the current directory and return the file name.
@@ -287,8 +286,6 @@ class DrillRun:
             batches=batches,
             impact_unit=meter.plural,
             service=describe_service(spec.drill.service, (batch.observation for batch in batches)),
-            search=self._search_result,
-            older_batch=self._older_batch,
             pages=tuple(
                 Page(alert.at_s, alert.name, alert.message, self._batch_at(alert.at_s)) for alert in session.alerts
             ),

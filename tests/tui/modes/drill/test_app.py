@@ -17,6 +17,7 @@ from scenarios.drill.plan import plan_incident_drill
 from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
+from tui.modes.drill.handle import open_sole_handle
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.run import DrillOptions, DrillRun
 from tui.modes.drill.state import CONSOLE_SCREEN
@@ -38,7 +39,7 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
         IdleSession(),
         EMPTY,
         ui_state(screen=CONSOLE_SCREEN, has_lab=False),
-        dashboard_options=DashboardOptions([DrillMode(drill)], on_start=begin),
+        dashboard_options=DashboardOptions([DrillMode(open_sole_handle(drill))], on_start=begin),
     )
     changed = asyncio.Event()
     app.store.listen(changed.set)

@@ -8,6 +8,7 @@ and line number, such as `4:ledger/payd:12`.
 
 from __future__ import annotations
 
+import operator
 import re
 from bisect import bisect
 from collections.abc import Sequence
@@ -26,26 +27,36 @@ ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 ALIGNED_WIDTH_MIN = 100  # a narrower pane has no room to align the messages in a column
 ALIGNED_LINES = 200  # the newest lines decide the width of the origin column, so that it does not move on scrolling
 NARROW_INDENT_CELLS = 10
+CACHED_FILTERS_MAX = 24
 LEVEL_STYLES = {"DEBUG": "faint", "INFO": "dim", "WARN": "warn", "ERROR": "bad"}
 _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 _FIRST_FIELD = re.compile(r"\S+=|\Z")
 
 
 class _MatchCache:
-    """Remembers the last result of filtering, which several panes need in every frame and on every key."""
+    """Remembers the last result of each filter, which several panes need in every frame and on every key.
+
+    The consoles of a team drill share the cache. A result stays valid for as long as its sources are the same objects.
+    """
 
     def __init__(self) -> None:
-        self._view: DrillView | None = None
-        self._filters: tuple[object, ...] = ()
-        self._result = SearchResult()
+        self._results: dict[tuple[object, ...], tuple[tuple[object, ...], SearchResult]] = {}
 
     def get(self, view: DrillView, ui: UiState) -> SearchResult:
         state = ui.of(DrillState)
-        filters = ui.filter, state.searches_all_batches, state.batch, state.process_filter
-        if view is not self._view or filters != self._filters:
-            self._view, self._filters = view, filters
-            self._result = _search_all(view, ui.filter) if is_searching_all_batches(ui) else _filter_batch(view, ui)
-        return self._result
+        is_search = is_searching_all_batches(ui)
+        filters = ui.filter, is_search, state.batch, state.process_filter
+        sources: tuple[object, ...] = (view.search, view.batches)
+        if not is_search:
+            batch = view.shown_batch(state.batch)
+            sources = (batch.number, batch.observation) if batch is not None else (None, None)
+        cached_sources, result = self._results.pop(filters, ((), None))
+        if result is None or not all(map(operator.is_, sources, cached_sources)):
+            result = _search_all(view, ui.filter) if is_search else _filter_batch(view, ui)
+        self._results[filters] = sources, result
+        if len(self._results) > CACHED_FILTERS_MAX:
+            del self._results[next(iter(self._results))]
+        return result
 
 
 matches = _MatchCache().get
@@ -103,8 +114,9 @@ def _observation(view: DrillView, number: int) -> BatchObservation:
 def selected_index(shown: Sequence[LogEntry], ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
     if reference := ui.of(DrillState).selected_line:
+        number = int(reference.rpartition(":")[2])  # compared first, because formatting a reference is slow
         for index, entry in enumerate(shown):
-            if entry.reference == reference:
+            if entry.line.number == number and entry.reference == reference:
                 return index
     return len(shown) - 1
 

@@ -1,0 +1,70 @@
+"""`DrillHandle`: one console's access to a drill that several consoles may share.
+
+The `DrillRun` builds each view once. A handle adds what belongs to its console alone: the result of the console's
+search, and the older batch (one run of the service's workload) whose log the console has loaded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from msgspec.structs import replace
+
+from scenarios.drill.search import SearchResult
+from tui.modes.drill.run import DrillRun
+from tui.modes.drill.view import Batch, DrillView
+
+
+class DrillHandle:
+    """Implements the `Drill` protocol for one console. The owner calls `refresh` to pass on the drill's changes."""
+
+    def __init__(self, drill: DrillRun) -> None:
+        self._drill = drill
+        self._search_phrase = ""  # the latest that was requested
+        self._search_result = SearchResult()
+        self._older_batch: Batch | None = None
+        self.on_change: Callable[[DrillView], None] = lambda view: None
+        self.view = drill.view
+
+    def refresh(self) -> None:
+        """Combine the drill's current view with this console's state, and report the result."""
+        self.view = replace(self._drill.view, search=self._search_result, older_batch=self._older_batch)
+        self.on_change(self.view)
+
+    async def run(self) -> None:
+        self._search_result = SearchResult()
+        self._older_batch = None
+        await self._drill.run()
+
+    async def load_batch(self, batch: int) -> None:
+        """Load the log of an older batch."""
+        if (loaded := await self._drill.read_batch(batch)) is not None:
+            self._older_batch = loaded
+            self.refresh()
+
+    async def search(self, phrase: str) -> None:
+        """Search the completed batches. A search that a newer one supersedes while it waits is skipped."""
+        self._search_phrase = phrase
+        async with self._drill.search_lock:
+            if phrase == self._search_phrase:
+                self._search_result = await self._drill.search(phrase)
+                self.refresh()
+
+    def execute(self, line: str) -> str:
+        return self._drill.execute(line)
+
+    def complete(self, text: str) -> tuple[str, ...]:
+        return self._drill.complete(text)
+
+    def explain(self, text: str) -> tuple[str, ...]:
+        return self._drill.explain(text)
+
+    def write_post_mortem(self) -> str:
+        return self._drill.write_post_mortem()
+
+
+def open_sole_handle(drill: DrillRun) -> DrillHandle:
+    """Return the handle for a drill's only console. It receives every change of the drill."""
+    handle = DrillHandle(drill)
+    drill.on_change = lambda view: handle.refresh()
+    return handle
