@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from cluster.telemetry.view import ClusterView
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.demo.mode import DemoMode
 from tui.modes.drill.mode import DrillMode
@@ -26,3 +27,8 @@ def load_own_modes(*extra: Mode[Any]) -> ModeSet:
     from tui.modes.own.mode import OwnMode, OwnTimelineMode  # the built-in lab never needs them
 
     return ModeSet((OwnMode(), OwnTimelineMode(), *extra))
+
+
+def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
+    """Return the modes for the kind of lab that `view` shows, and `extra`."""
+    return load_own_modes(*extra) if view.is_own else load_modes(*extra)
