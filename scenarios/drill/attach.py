@@ -26,18 +26,13 @@ from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
 from cluster.net.framing import Codec
 from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
-from scenarios.drill.debrief import describe_key_signal
-from scenarios.drill.driver import ResultCallback
+from scenarios.drill.instructor import INSTRUCTOR_HELP, Instructor, build_briefing, describe_objective
 from scenarios.drill.plan import Plan
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec
 
 Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16
-INSTRUCTOR_HELP: Final = (
-    "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
-    " · wait (hold the next request batch and pause the scoring clock) · go (start the held batch) · leave"
-)
 _SOCKET_NAME_TEMPLATE: Final = "faultline-drill-{uid}-{pid}-{seed}"
 _BACKLOG_MAX = 1_000
 
@@ -90,6 +85,8 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
 
     def admit(self, client: _ClientConnection, role: Role) -> None:
         """Send the introduction and the backlog, then attach the client."""
+        if role == "instructor":
+            client.instructor = Instructor(self._session)
         for text in self._introduction(role):
             client.send(TO_CLIENT, DrillMessage(0.0, text))
         for event in self._backlog:
@@ -98,54 +95,14 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
 
     def _introduction(self, role: Role) -> list[str]:
         """Return a new client's first lines. For an observer, they must not reveal the root cause."""
-        task = self._spec.report.task
-        objective = [f"service objective: {task}"] if task else []
         if role == "observer":
-            return objective
-        info = self._spec.scenario
-        drill = self._spec.drill
-        hints = [f"suggested hint: {hint}" for hint in drill.hints]
-        return [
-            f"{info.slug}: {info.title}",
-            *objective,
-            f"root cause: {drill.right}",
-            describe_key_signal(self._spec),
-            *hints,
-            INSTRUCTOR_HELP,
-        ]
+            return describe_objective(self._spec)
+        return [*build_briefing(self._spec), INSTRUCTOR_HELP]
 
     def detach(self, client: _ClientConnection) -> None:
         super().detach(client)
-        if not any(other.role == "instructor" for other in self.clients):
-            self._session.set_hold(False)  # no instructor is left to release the hold
-
-    def execute(self, text: str, on_result: ResultCallback) -> str:
-        """Run an instructor's command and return the immediate response. Raise `UsageError` if it is invalid.
-
-        The result of `inject` is passed to `on_result` later.
-        """
-        word, _, rest = " ".join(text.split()).partition(" ")
-        match word.lower():
-            case "hint" | "note" | "inject" if not rest:
-                raise UsageError(
-                    f"{word}: missing {'FAULT, such as pause payd 3s' if word.lower() == 'inject' else 'TEXT'}"
-                )
-            case "hint":
-                self._session.add_remark("hint", rest)
-                return "hint sent to the trainee"
-            case "note":
-                self._session.add_remark("note", rest)
-                return "note saved for the debrief"
-            case "inject":
-                return self._session.inject(rest, on_result)
-            case "wait" | "go":
-                self._session.set_hold(word.lower() == "wait")
-                return (
-                    "the next request batch is on hold; type 'go' to start it"
-                    if word.lower() == "wait"
-                    else "drill resumed"
-                )
-        raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
+        if client.instructor is not None:
+            client.instructor.leave()
 
     def end(self, text: str) -> None:
         """Send a final message and close all connections. Only the first call has an effect."""
@@ -161,6 +118,7 @@ class _ClientConnection(FramedConnection[AttachRequest | InstructorLine]):
         super().__init__(FROM_CLIENT)
         self._server = server
         self.role: Role | None = None
+        self.instructor: Instructor | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
@@ -173,11 +131,11 @@ class _ClientConnection(FramedConnection[AttachRequest | InstructorLine]):
                 self.role = message.role
                 self._server.admit(self, message.role)
             return
-        if self.role != "instructor":
+        if self.instructor is None:
             self._respond("observers cannot send commands")
             return
         try:
-            response = self._server.execute(message.text, self._respond)
+            response = self.instructor.execute(message.text, self._respond)
         except UsageError as error:
             response = str(error)
         self._respond(response)

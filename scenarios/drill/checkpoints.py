@@ -17,7 +17,14 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.drill.history import CHECKPOINT_NAME, FORMAT, Checkpoint, ClaimedCheckpoint, list_resumable, write
+from scenarios.drill.history import (
+    CHECKPOINT_NAME,
+    Checkpoint,
+    ClaimedCheckpoint,
+    format_version,
+    list_resumable,
+    write,
+)
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.session import DrillSession
 from scenarios.spec.model import IncidentSpec
@@ -71,7 +78,7 @@ def checkpointing(
             write(
                 path,
                 Checkpoint(
-                    FORMAT,
+                    format_version(log),
                     time.time(),
                     blind,
                     log,

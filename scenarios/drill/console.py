@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator, Sequence
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from cluster.commands.words import did_you_mean
@@ -59,7 +60,7 @@ class Console:
         observations = (*self._journal.observations, self._driver.observe())
         return tuple(dict.fromkeys(file for observation in observations for file in observation.files))
 
-    def perform(self, action: DrillAction) -> str:
+    def perform(self, action: DrillAction, actor: str = "") -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         if action.verb == Verb.STATUS:
             return self.status
@@ -82,7 +83,9 @@ class Console:
             action = replace(action, argument=target)
         elif action.verb == Verb.UNPIN:
             action = replace(action, argument=self._find_pin(action.argument))
-        self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect, outcome=outcome))
+        self._journal.add_action(
+            ActionRecord(self._journal.now_s(), action, effect, outcome=outcome, actor=actor or UNSET)
+        )
         return effect
 
     def perform_scripted(self, action: DrillAction) -> None:

@@ -60,11 +60,11 @@ class Driver(Protocol):
     def restart(self, name: str) -> str:
         """Restart a process, killing it first if it is up, and describe the effect. Raise `UsageError` if absent."""
 
-    def inject(self, line: str, on_result: ResultCallback) -> str:
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
         """Inject an instructor's fault command and describe when it will run.
 
-        The result goes to `on_result`. A successful injection is recorded as a remark, which the trainee sees only in
-        the debrief.
+        The result goes to `on_result`. A successful injection is recorded as a remark by `actor`, which the trainee
+        sees only in the debrief.
         """
 
     def resume_state(self) -> ResumeState | None:

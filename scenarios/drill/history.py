@@ -29,7 +29,8 @@ from scenarios.drill.scoring import CURRENT_RULES, MAX_POINTS, PART_NAMES, Drill
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
-FORMAT = 2
+FORMAT = 3  # the newest version; only team drills need it
+SOLO_FORMAT = 2
 SAVED_DRILLS_MAX = 1_000
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
 CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
@@ -113,6 +114,11 @@ class _Version(msgspec.Struct, frozen=True):
     format: int
 
 
+def format_version(log: DrillLog) -> int:
+    """Return the version in which to save a drill. Releases without teams must not read a team's result as solo."""
+    return FORMAT if log.members else SOLO_FORMAT
+
+
 def save(folder: Path, drill: SavedDrill) -> Path:
     """Save a drill, prune the history to `SAVED_DRILLS_MAX`, and return the path.
 
@@ -139,9 +145,8 @@ def score_and_save(
 ) -> SavedDrill:
     """Score a finished drill, and save it unless `folder` is None."""
     effects = None if spec.slug == LAB else load_effects(None, spec.slug)
-    drill = SavedDrill(
-        FORMAT, time.time(), blind, log, score_drill(log, spec.drill), trainee=trainee, spec=spec, effects=effects
-    )
+    score = score_drill(log, spec.drill)
+    drill = SavedDrill(format_version(log), time.time(), blind, log, score, trainee=trainee, spec=spec, effects=effects)
     if folder is not None:
         save(folder, drill)
     return drill

@@ -79,8 +79,8 @@ class IncidentDriver:
         self._now_ns = 0  # the latest clock reading that a run reported
         self._is_workload_running = False
         self._awaiting_restart = set[str]()
-        self._queued_injections: list[tuple[str, ResultCallback]] = []
-        self._pending_injections: dict[int, tuple[str, ResultCallback]] = {}  # by request id
+        self._queued_injections: list[tuple[str, ResultCallback, str]] = []
+        self._pending_injections: dict[int, tuple[str, ResultCallback, str]] = {}  # by request id
 
     def start(self) -> AbstractAsyncContextManager[None]:
         """Start nothing: each batch starts its own processes."""
@@ -250,10 +250,10 @@ class IncidentDriver:
     def _handle_event(self, event: RunUpdate, *, baseline: bool) -> None:
         """Route an update of the running batch: a response to an injected fault, a clock reading or new records."""
         if isinstance(event, CommandResponse) and event.request in self._pending_injections:
-            line, on_result = self._pending_injections.pop(event.request)
+            line, on_result, actor = self._pending_injections.pop(event.request)
             on_result(f"injected: {event.text}" if event.ok else f"failed: {event.text}")
             if event.ok:
-                self._journal.add_remark("inject", line)
+                self._journal.add_remark("inject", line, actor)
         elif isinstance(event, Clock):
             self._now_ns = event.mono_ns
             if not baseline:
@@ -323,13 +323,13 @@ class IncidentDriver:
             self._session.submit(f"restart {name}")
         return "affects only the current request batch"
 
-    def inject(self, line: str, on_result: ResultCallback) -> str:
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
         """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.
 
         The run's response is passed to `on_result` later.
         """
         if self._session is None or not self._is_workload_running:
-            self._queued_injections.append((line, on_result))
+            self._queued_injections.append((line, on_result, actor))
             return f"queued for the next request batch: {line}"
-        self._pending_injections[self._session.submit(line)] = line, on_result
+        self._pending_injections[self._session.submit(line)] = line, on_result, actor
         return f"injecting: {line}"

@@ -13,6 +13,7 @@ import asyncio
 import time
 from collections.abc import Callable, Sequence
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Pause, Remark, clean_streak_start_s, describe_batch
@@ -106,11 +107,11 @@ class Journal:
         self.actions.append(record)
         self.announce(record.description)
 
-    def add_remark(self, kind: str, text: str) -> None:
+    def add_remark(self, kind: str, text: str, actor: str = "") -> None:
         """Record an instructor's remark. Only hints are announced; the rest appear in the debrief."""
-        self.remarks.append(Remark(self.now_s(), kind, text))
+        self.remarks.append(Remark(self.now_s(), kind, text, actor or UNSET))
         if kind == "hint":
-            self.announce(f"HINT  {text}")
+            self.announce(f"HINT  [{actor}] {text}" if actor else f"HINT  {text}")
 
     def page(self, alert: AlertFired) -> None:
         """Record an alert at the current time and page the trainee."""

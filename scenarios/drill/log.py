@@ -11,10 +11,12 @@ from enum import StrEnum
 from itertools import takewhile
 
 import msgspec
+from msgspec import UNSET, UnsetType
 
 from scenarios.drill.actions import DrillAction, Verb, command_name
 from scenarios.drill.ground_truth import GroundTruth
 from scenarios.drill.plan import Plan
+from scenarios.drill.team import Member
 from scenarios.records.outcome import AlertFired
 
 RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
@@ -100,6 +102,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
         at_s: When it was performed, in seconds since the drill started.
         result: Its outcome, as shown to the trainee. For a pinned line, the text of the line.
         delayed_until_s: When it took effect, if that was later; otherwise 0.
+        actor: In a team drill, the name of the responder who performed it. An unset field is not saved.
     """
 
     at_s: float
@@ -107,6 +110,7 @@ class ActionRecord(msgspec.Struct, frozen=True):
     result: str = msgspec.field(default="", name="effect")
     delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
     outcome: ActionOutcome = ActionOutcome.NONE
+    actor: str | UnsetType = UNSET
 
     @property
     def effective_s(self) -> float:
@@ -115,18 +119,23 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     @property
     def description(self) -> str:
-        """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`."""
+        """Describe the action for a timeline: `mitigate fencing=on (applied immediately)`, after any `[actor]`."""
         has_free_text = self.action.verb in _FREE_TEXT_VERBS
         command = command_name(self.action.verb) + (":" if has_free_text else "")
-        return " ".join(filter(None, (command, self.action.argument, self.result and f"({self.result})")))
+        actor = f"[{self.actor}]" if self.actor else ""
+        return " ".join(filter(None, (actor, command, self.action.argument, self.result and f"({self.result})")))
 
 
 class Remark(msgspec.Struct, frozen=True):
-    """An instructor's contribution. `kind` is "hint", "note" or "inject" (an additional fault)."""
+    """An instructor's contribution. `kind` is "hint", "note" or "inject" (an additional fault).
+
+    `actor` is the name of a team's instructor.
+    """
 
     at_s: float
     kind: str
     text: str
+    actor: str | UnsetType = UNSET
 
 
 class Pause(msgspec.Struct, frozen=True):
@@ -171,6 +180,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         rubric: The facts about the incident that version 2 of the scoring rules uses.
         pauses: The periods that do not count towards any response time.
         is_basic_script: A script ran the drill, and used no line pin, detail, severity or status update.
+        team: The participants of a team drill; unset in a solo drill.
     """
 
     plan: Plan
@@ -184,6 +194,12 @@ class DrillLog(msgspec.Struct, frozen=True):
     rubric: Rubric = Rubric()
     pauses: tuple[Pause, ...] = ()
     is_basic_script: bool = msgspec.field(default=False, name="basic_script")
+    team: tuple[Member, ...] | UnsetType = UNSET
+
+    @property
+    def members(self) -> tuple[Member, ...]:
+        """The participants of a team drill; empty in a solo drill."""
+        return self.team or ()
 
     @property
     def valid_affected(self) -> list[BatchResult]:

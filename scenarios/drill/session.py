@@ -16,9 +16,11 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
+from msgspec import UNSET
 from msgspec.structs import replace
 
-from scenarios.drill.actions import DrillAction, Verb, is_basic_script
+from cluster.core.errors import UsageError
+from scenarios.drill.actions import TEXT_CHARS_MAX, DrillAction, Verb, command_name, is_basic_script
 from scenarios.drill.changes import list_changes
 from scenarios.drill.console import COMPARISON_NOTICE, Console
 from scenarios.drill.driver import APPLIED_IMMEDIATELY, Driver, ResultCallback
@@ -28,10 +30,12 @@ from scenarios.drill.log import ActionRecord, BatchResult, DrillLog, Remark, Rub
 from scenarios.drill.observations import AlertState, BatchObservation, Change
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import CURRENT_RULES
+from scenarios.drill.team import Member, Team
 from scenarios.records.outcome import AlertFired
 
 LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
 BUSY_CORE_SHARE = 0.5  # the host is busy if a CPU-bound process gets less than this share of a core
+MEMBER_ACTIONS_MAX = 500  # of one responder in a team drill
 
 
 class DrillSession:
@@ -44,6 +48,8 @@ class DrillSession:
         core_share: Returns the share of a core that a CPU-bound process gets at present. May block briefly.
         is_measured_fix: Returns whether the given settings are known to fix the incident on a quiet host.
         is_comparing: Whether the comparison batch has started. That extra batch runs last, without mitigations.
+        team: The participants of a team drill; empty in a solo drill.
+        instructors: The `Instructor` objects that control the drill at present. They add and remove themselves.
     """
 
     def __init__(
@@ -71,6 +77,9 @@ class DrillSession:
         self.core_share: Callable[[], float] = lambda: 1.0
         self.is_measured_fix: Callable[[Mapping[str, str]], bool] = lambda settings: False
         self.is_comparing = False
+        self.team = Team()
+        self.instructors: set[object] = set()
+        self._has_ended = False
 
     # ---- running the drill
 
@@ -82,6 +91,7 @@ class DrillSession:
                 try:
                     await self._run_batches(script_task)
                 finally:
+                    self._has_ended = True
                     script_task.cancel()
             if self._driver.needs_comparison:
                 self.is_comparing = True
@@ -94,6 +104,8 @@ class DrillSession:
         self._journal.restore(checkpoint.log, self._plan, observations)
         self._rules = checkpoint.log.rules
         self._rubric = checkpoint.log.rubric
+        if checkpoint.log.members:
+            self.team = Team(checkpoint.log.members)
         self._console.resume()
         self._driver.resume(checkpoint)
 
@@ -118,6 +130,7 @@ class DrillSession:
             self._rubric,
             journal.pauses,
             not self.interactive and is_basic_script(self._script),
+            self.team.members or UNSET,
         )
 
     async def _run_script(self) -> None:
@@ -206,13 +219,30 @@ class DrillSession:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         return self._console.perform(action)
 
-    def add_remark(self, kind: str, text: str) -> None:
-        """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
-        self._journal.add_remark(kind, text)
+    def perform_as(self, member: Member, action: DrillAction) -> str:
+        """Perform an action of a team member, like `perform`. Raise `NotPermitted` if the member's role forbids it."""
+        self.team.authorize(member, action.verb)
+        if action.verb != Verb.STATUS:
+            self._enforce_member_limits(member, action)
+        return self._console.perform(action, member.name)
 
-    def inject(self, line: str, on_result: ResultCallback) -> str:
+    def _enforce_member_limits(self, member: Member, action: DrillAction) -> None:
+        """Raise `UsageError` if an action comes too late, or would let one member grow the log without bound."""
+        command = command_name(action.verb)
+        if self._has_ended and action.verb != Verb.NOTE:  # the summary is written while the comparison batch runs
+            raise UsageError(f"{command}: the drill has ended")
+        if action.verb == Verb.NOTE and (length := len(action.argument)) > TEXT_CHARS_MAX:
+            raise UsageError(f"{command}: the text has {length:,} characters; shorten it to {TEXT_CHARS_MAX}")
+        if sum(record.actor == member.name for record in self.actions) >= MEMBER_ACTIONS_MAX:
+            raise UsageError(f"{command}: you have reached the limit of {MEMBER_ACTIONS_MAX} actions in one drill")
+
+    def add_remark(self, kind: str, text: str, actor: str = "") -> None:
+        """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
+        self._journal.add_remark(kind, text, actor)
+
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
         """Inject an instructor's fault command and describe when it will run. The result goes to `on_result`."""
-        return self._driver.inject(line, on_result)
+        return self._driver.inject(line, on_result, actor)
 
     def set_hold(self, hold: bool) -> None:
         """Hold the next batch and stop the scoring clock (True), or continue (False)."""

@@ -255,10 +255,10 @@ class LabDriver:
         self._spawn(self._submit_operation("restart", name))
         return "applied immediately"
 
-    def inject(self, line: str, on_result: ResultCallback) -> str:
+    def inject(self, line: str, on_result: ResultCallback, actor: str = "") -> str:
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
-        self._spawn(self._submit_injection(line, on_result))
+        self._spawn(self._submit_injection(line, on_result, actor))
         return f"injecting: {line}"
 
     def _require_running(self) -> None:
@@ -268,10 +268,10 @@ class LabDriver:
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._background.append(self._tasks.create_task(work))
 
-    async def _submit_injection(self, line: str, on_result: ResultCallback) -> None:
+    async def _submit_injection(self, line: str, on_result: ResultCallback, actor: str) -> None:
         await self._session.submit(line)
         on_result(f"sent to the lab: {line}")
-        self._journal.add_remark("inject", line)
+        self._journal.add_remark("inject", line, actor)
 
     async def _repair(self, diagnosis: DrillAction, nodes: str, index: int) -> None:
         """Simulate a repair crew: wait, then heal the lab if the diagnosis is right.
