@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 import msgspec
 
@@ -30,7 +30,6 @@ from cluster.maelstrom.message import (
     parse_line,
     quote_value,
 )
-from cluster.maelstrom.network import Network
 from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.maelstrom.workloads.base import Client, Operation, Workload, require_field
 from cluster.telemetry.control import NOT_SWAPPED, HistoryLine
@@ -47,12 +46,24 @@ _VALUE_BYTES_MAX = 3 * 1024 * 1024
 OnDone = Callable[[str, Any], None]
 
 
+class Transport(Protocol):
+    """Carries requests to the nodes. `has_duplicated` is true once it has delivered any message twice."""
+
+    has_duplicated: bool
+
+    def next_id(self) -> int: ...
+
+    def send(self, message: Message) -> None: ...
+
+
 @dataclass(slots=True)
 class _Request:
     client: Client
+    node: NodeId
     process: int
     operation: Operation
     is_final: bool
+    is_recorded: bool
     sent_us: Micros
     on_done: OnDone | None  # None after the timeout
 
@@ -62,12 +73,14 @@ class Clients:
 
     Attributes:
         ready: The nodes that accept requests. A request to any other node fails without being sent.
+        route: Maps a client's own node to the receiver of its next request, or to None if that must be a leader and
+            there is none.
         unsolicited: For each node, the number of its responses that matched no request.
         silent_since_us: For each node, the lab time of the first request since its last output. The caller removes
             the entry when the node writes a line.
     """
 
-    def __init__(self, workload: Workload, network: Network, clock: Clock, outbox: Outbox) -> None:
+    def __init__(self, workload: Workload, network: Transport, clock: Clock, outbox: Outbox) -> None:
         self._workload = workload
         self._network = network
         self._clock = clock
@@ -78,6 +91,7 @@ class Clients:
         self._ignored: set[str] = set()
         self._recorded_us: Micros = 0
         self.ready: set[NodeId] = set()
+        self.route: Callable[[NodeId], NodeId | None] = lambda node: node
         self.unsolicited: dict[str, int] = {}
         self.silent_since_us: dict[NodeId, Micros] = {}
         self.late = 0
@@ -102,22 +116,39 @@ class Clients:
         return _CLIENT_NAME.match(name) is not None and int(name[1:]) < len(self._last_msg_ids)
 
     def count_pending(self, node: NodeId) -> int:
-        return sum(request.client.node == node for request in self._pending.values())
+        return sum(request.node == node for request in self._pending.values())
 
-    def invoke(self, client: Client, operation: Operation, on_done: OnDone, *, is_final: bool = False) -> None:
+    def is_pending(self, name: str) -> bool:
+        """Return whether the client still waits for a response, which may be a late one."""
+        return name in self._pending
+
+    def invoke(
+        self,
+        client: Client,
+        operation: Operation,
+        on_done: OnDone,
+        *,
+        is_final: bool = False,
+        is_recorded: bool = True,
+    ) -> None:
         """Start an operation. `on_done` is called once, at its completion or timeout, and possibly at once."""
-        request = _Request(client, client.process, operation, is_final, self._clock.lab_us, on_done)
+        node = self.route(client.node)
+        request = _Request(
+            client, node or client.node, client.process, operation, is_final, is_recorded, self._clock.lab_us, on_done
+        )
         self._record(request, "invoke", operation.value)
         if operation.request is None:
             self._complete(request, "ok", operation.value)
-        elif client.node not in self.ready:
+        elif node is None:
+            self._complete(request, "fail", error="no leader")
+        elif node not in self.ready:
             self._complete(request, "fail", error="node is down")
         else:
             name = f"c{client.process}"
             self._last_msg_ids[client.process] += 1
             self._pending[name] = request
-            self.silent_since_us.setdefault(client.node, request.sent_us)
-            line = build_line(name, client.node, {**operation.request, "msg_id": self._last_msg_ids[client.process]})
+            self.silent_since_us.setdefault(node, request.sent_us)
+            line = build_line(name, node, {**operation.request, "msg_id": self._last_msg_ids[client.process]})
             self._network.send(parse_line(self._network.next_id(), name, line))
 
     # ---- responses --------------------------------------------------------------------------------------------------
@@ -215,6 +246,8 @@ class Clients:
             request.on_done(outcome, value if outcome == "ok" else error)
 
     def _record(self, request: _Request, kind: str, value: Any, error: str = "") -> None:
+        if not request.is_recorded:
+            return
         operation = request.operation
         if operation.key:
             texts = tuple(None if part is None else canonical_json(part) for part in value)
@@ -229,7 +262,7 @@ class Clients:
             key=operation.key,
             value=texts,
             at_us=self._recorded_us,
-            node=request.client.node,
+            node=request.node,
             error=error,
             is_json=not operation.key,
             is_final=request.is_final,

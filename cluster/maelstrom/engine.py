@@ -9,10 +9,7 @@ The *final reads* end a run: after `finish`, they are repeated until the nodes c
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
-from functools import partial
-from typing import Any
 
 import msgspec
 from msgspec.structs import replace
@@ -39,19 +36,16 @@ from cluster.maelstrom.message import (
     InvalidMessage,
     Message,
     build_line,
-    canonical_json,
     decode_body,
     parse_line,
 )
 from cluster.maelstrom.network import Network
+from cluster.maelstrom.operator_requests import build_operation, build_response
 from cluster.maelstrom.outbox import Clock, Outbox
 from cluster.maelstrom.services import create_services
 from cluster.maelstrom.statistics import TrafficSampler
-from cluster.maelstrom.workloads import WORKLOADS, lin_kv
+from cluster.maelstrom.workloads import WORKLOADS
 from cluster.telemetry.traffic import CLIENTS, TrafficCounted
-
-_INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
-_SHOWN_VALUE_CHARS_MAX = 60_000
 
 
 class Engine:
@@ -315,31 +309,8 @@ class Engine:
             raise UsageError("no node is running")
         node = self._leaders.leader if self._leaders.leader in nodes else nodes[self._rng.randrange(len(nodes))]
         assert node is not None
-        key = _read_scalar(command.key)
-        if isinstance(command, model.Put):
-            operation = lin_kv.build_write(key, _read_scalar(command.value))
-        else:
-            operation = lin_kv.build_read(key)
         self._clients.invoke(
-            self._clients.create(node), operation, partial(self._report_operation, number, command, node)
+            self._clients.create(node),
+            build_operation(command),
+            lambda outcome, result: self.outbox.send(build_response(number, command, node, outcome, result)),
         )
-
-    def _report_operation(
-        self, number: int, command: model.Put | model.Get, node: NodeId, outcome: str, result: Any
-    ) -> None:
-        if outcome != "ok":
-            effect = "; the outcome is unknown" if outcome == "info" else ""
-            response = Response(number, False, f"{result} (request sent to {node}){effect}")
-        elif isinstance(command, model.Put):
-            response = Response(number, True, f"written by {node}")
-        elif result[0] is None:
-            response = Response(number, True, f"{command.key} does not exist ({node})")
-        else:
-            value = (result[0] if isinstance(result[0], str) else canonical_json(result[0]))[:_SHOWN_VALUE_CHARS_MAX]
-            response = Response(number, True, f"{command.key} = {value} ({node})", value)
-        self.outbox.send(response)
-
-
-def _read_scalar(text: str) -> int | str:
-    """Convert a word of a command to JSON. The workload's keys and values are integers."""
-    return int(text) if _INTEGER.match(text) else text

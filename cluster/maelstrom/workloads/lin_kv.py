@@ -5,6 +5,7 @@ Every written value is unique, so a stale read cannot pass for a fresh one.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -15,6 +16,7 @@ from cluster.telemetry.control import OwnSpec
 
 _HOT_KEYS = 2
 _OPERATIONS_PER_KEY = 200
+_INTEGER = re.compile(r"(0|-?[1-9][0-9]{0,17})\Z")
 
 
 class LinKv(Workload):
@@ -48,6 +50,11 @@ class LinKv(Workload):
 
     def final_operations(self, client: Client) -> Iterator[Operation]:
         return map(build_read, self._keys.active)
+
+
+def read_scalar(text: str) -> int | str:
+    """Convert a key or value from text to JSON. The workload's own keys and values are integers."""
+    return int(text) if _INTEGER.match(text) else text
 
 
 def build_read(key: int | str) -> Operation:

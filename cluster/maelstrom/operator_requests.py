@@ -1,0 +1,33 @@
+"""Converts an operator's `put` or `get` to a lin-kv operation, and its outcome to the command's response."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cluster.commands import model
+from cluster.maelstrom.control import Response
+from cluster.maelstrom.message import canonical_json
+from cluster.maelstrom.workloads import lin_kv
+from cluster.maelstrom.workloads.base import Operation
+
+_SHOWN_VALUE_CHARS_MAX = 60_000
+
+
+def build_operation(command: model.Put | model.Get) -> Operation:
+    key = lin_kv.read_scalar(command.key)
+    if isinstance(command, model.Put):
+        return lin_kv.build_write(key, lin_kv.read_scalar(command.value))
+    return lin_kv.build_read(key)
+
+
+def build_response(request: int, command: model.Put | model.Get, node: str, outcome: str, result: Any) -> Response:
+    """Describe the outcome of a command that was sent to `node`. `outcome` and `result` are those of `OnDone`."""
+    if outcome != "ok":
+        effect = "; the outcome is unknown" if outcome == "info" else ""
+        return Response(request, False, f"{result} (request sent to {node}){effect}")
+    if isinstance(command, model.Put):
+        return Response(request, True, f"written by {node}")
+    if result[0] is None:
+        return Response(request, True, f"{command.key} does not exist ({node})")
+    value = (result[0] if isinstance(result[0], str) else canonical_json(result[0]))[:_SHOWN_VALUE_CHARS_MAX]
+    return Response(request, True, f"{command.key} = {value} ({node})", value)

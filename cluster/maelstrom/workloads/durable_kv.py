@@ -1,0 +1,50 @@
+"""The lin-kv workload for real servers, which also makes lost writes countable.
+
+The hot registers are overwritten many times per second, so a lost write shows only as a stale read. This workload also
+writes *slots*: keys that are written once, and read back by the final reads.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from typing import Any, Final
+
+from cluster.core.types import MS, Micros, NodeId, Rng
+from cluster.maelstrom.message import Body
+from cluster.maelstrom.outbox import Clock
+from cluster.maelstrom.workloads.base import Client, Operation, require_field
+from cluster.maelstrom.workloads.lin_kv import LinKv, build_read, build_write
+from cluster.telemetry.control import SLOT_PREFIX, OwnSpec
+
+SLOTS_MAX: Final = 2_000  # the final reads cover this many of the newest acknowledged slots
+_SLOT_SHARE = 0.3  # of the operations, within the limit that `_SLOT_INTERVAL_US` sets
+_SLOT_INTERVAL_US: Micros = 100 * MS
+
+
+class DurableKv(LinKv):
+    def __init__(self, options: OwnSpec, nodes: Sequence[NodeId], rng: Rng, clock: Clock) -> None:
+        super().__init__(options, nodes, rng)
+        self._clock = clock
+        self._slots_written = 0
+        self._slot_due_us: Micros = 0
+        self._acknowledged: deque[str] = deque(maxlen=SLOTS_MAX)
+
+    def next_operation(self, client: Client) -> Operation:
+        if self._clock.lab_us < self._slot_due_us or self._rng.random() >= _SLOT_SHARE:
+            return super().next_operation(client)
+        self._slot_due_us = self._clock.lab_us + _SLOT_INTERVAL_US
+        self._slots_written += 1
+        return build_write(f"{SLOT_PREFIX}{self._slots_written}", self._slots_written)
+
+    def complete(self, client: Client, operation: Operation, response: Body) -> Any:
+        if not operation.key.startswith(SLOT_PREFIX):
+            return super().complete(client, operation, response)
+        if operation.is_read:
+            return (require_field(response, "value"),)
+        self._acknowledged.append(operation.key)
+        return operation.value
+
+    def final_operations(self, client: Client) -> Iterator[Operation]:
+        return chain(super().final_operations(client), map(build_read, tuple(self._acknowledged)))

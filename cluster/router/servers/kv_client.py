@@ -1,0 +1,111 @@
+"""The base of the built-in workload clients, which run lin-kv requests against a real key-value server.
+
+Keys and values are stored as plain text, so that the server's own tools show them as they appear in the history.
+
+Invariant: an error is definite only if the request was never sent, or if the server guarantees that it had no effect.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from cluster.maelstrom.errors import ErrorCode, error_body
+from cluster.maelstrom.message import Body
+from cluster.maelstrom.workloads.lin_kv import read_scalar
+from cluster.router.servers.http import InvalidResponse
+
+RESPONSE_BYTES_MAX: Final = 2 * 1024 * 1024
+
+
+class Connection(NamedTuple):
+    reader: asyncio.StreamReader
+    writer: asyncio.StreamWriter
+
+
+class RequestFailed(Exception):
+    """The server responded with an error. `is_expected` is true for errors that faults normally cause."""
+
+    def __init__(self, text: str, *, is_definite: bool, is_expected: bool) -> None:
+        super().__init__(text)
+        self.is_definite = is_definite
+        self.is_expected = is_expected
+
+
+class KvClient:
+    """Runs requests against one server, each on its own connection, and reuses idle connections.
+
+    `warn` receives the errors that suggest a misconfiguration, such as a missing password.
+    """
+
+    def __init__(self, host: str, port: int, warn: Callable[[str], None]) -> None:
+        self._host = host
+        self._port = port
+        self._warn = warn
+        self._idle: list[Connection] = []
+
+    async def execute(self, request: Body) -> Body:
+        """Return the Maelstrom response to a `read`, `write` or `cas`. There is no timeout: cancel the call instead."""
+        try:
+            connection = self._take_idle() or Connection(*await asyncio.open_connection(self._host, self._port))
+        except OSError as error:
+            return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE, str(error))
+        is_reusable = False
+        try:
+            response = await self._dispatch(connection, request)
+            is_reusable = True
+        except RequestFailed as error:
+            if not error.is_expected:
+                self._warn(f"{request['type']} failed: {error}")
+            return error_body(ErrorCode.TEMPORARILY_UNAVAILABLE if error.is_definite else ErrorCode.CRASH, str(error))
+        except OSError as error:
+            if isinstance(error, InvalidResponse):
+                self._warn(f"{request['type']} failed: {error}; check the client key in the server file")
+            return error_body(ErrorCode.CRASH, str(error))
+        finally:
+            if is_reusable:
+                self._idle.append(connection)
+            else:
+                connection.writer.transport.abort()
+        return response
+
+    def close(self) -> None:
+        """Close the idle connections. The client remains usable."""
+        while self._idle:
+            self._idle.pop().writer.transport.abort()
+
+    def _take_idle(self) -> Connection | None:
+        while self._idle:
+            connection = self._idle.pop()
+            if not connection.reader.at_eof() and not connection.writer.is_closing():
+                return connection
+            connection.writer.transport.abort()
+        return None
+
+    async def _dispatch(self, connection: Connection, request: Body) -> Body:
+        key = _encode(request["key"])
+        if request["type"] == "read":
+            value = await self._read(connection, key)
+            if value is None:
+                return error_body(ErrorCode.KEY_DOES_NOT_EXIST, "no such key")
+            return {"type": "read_ok", "value": read_scalar(value.decode(errors="replace"))}
+        if request["type"] == "write":
+            await self._write(connection, key, _encode(request["value"]))
+            return {"type": "write_ok"}
+        if await self._compare_and_set(connection, key, _encode(request["from"]), _encode(request["to"])):
+            return {"type": "cas_ok"}
+        return error_body(ErrorCode.PRECONDITION_FAILED, "the key has another value")
+
+    async def _read(self, connection: Connection, key: bytes) -> bytes | None:
+        raise NotImplementedError
+
+    async def _write(self, connection: Connection, key: bytes, value: bytes) -> None:
+        raise NotImplementedError
+
+    async def _compare_and_set(self, connection: Connection, key: bytes, expected: bytes, value: bytes) -> bool:
+        raise NotImplementedError
+
+
+def _encode(scalar: int | str) -> bytes:
+    return str(scalar).encode()

@@ -1,0 +1,75 @@
+"""Derives the leader from the results of the servers' role probes.
+
+Several servers can claim to be the leader at once. The *current* leader, which the command target `leader` selects, is
+the one with the highest term, or the most recent one if there are no terms. The others are *stale*.
+"""
+
+from __future__ import annotations
+
+from cluster.core.types import NodeId, Role
+from cluster.maelstrom.outbox import Clock, Outbox
+from cluster.telemetry.events import RoleReported
+from cluster.telemetry.servers import FOLLOWER, LEADER, UNRESPONSIVE
+
+
+class RoleTracker:
+    """Emits `RoleReported` when the current leader changes or a leader steps down.
+
+    Attributes:
+        roles: The latest role and term of each running server that has been probed.
+        has_changed: Set whenever `roles` changes. The caller resets it.
+    """
+
+    def __init__(self, clock: Clock, outbox: Outbox) -> None:
+        self._clock = clock
+        self._outbox = outbox
+        # Node -> term, oldest claim first. An unresponsive server keeps its claim, so it is not new when it responds.
+        self._claims: dict[NodeId, int] = {}
+        self._current: tuple[NodeId, int] | None = None
+        self.roles: dict[NodeId, tuple[str, int]] = {}
+        self.has_changed = False
+
+    @property
+    def leaders(self) -> list[NodeId]:
+        """The servers that reported themselves as leader in their latest probe."""
+        return [node for node in self._claims if self.roles[node][0] == LEADER]
+
+    @property
+    def leader(self) -> NodeId | None:
+        return None if self._current is None else self._current[0]
+
+    @property
+    def stale_leaders(self) -> dict[NodeId, int]:
+        return {node: self._claims[node] for node in self.leaders if node != self.leader}
+
+    def observe(self, node: NodeId, *, is_leader: bool, term: int) -> None:
+        self._set_role(node, LEADER if is_leader else FOLLOWER, term)
+        if is_leader:
+            self._claims[node] = term
+        elif (led_term := self._claims.pop(node, None)) is not None:
+            reason = "no longer reports that it is the leader"
+            self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.FOLLOWER.value, led_term, None, reason))
+        self._choose_leader()
+
+    def mark_unresponsive(self, node: NodeId) -> None:
+        self._set_role(node, UNRESPONSIVE, self.roles.get(node, ("", 0))[1])
+
+    def forget(self, node: NodeId) -> None:
+        """End the role of a server whose process has exited."""
+        self.has_changed |= self.roles.pop(node, None) is not None
+        self._claims.pop(node, None)
+        self._choose_leader()
+
+    def _set_role(self, node: NodeId, role: str, term: int) -> None:
+        self.has_changed |= self.roles.get(node) != (role, term)
+        self.roles[node] = (role, term)
+
+    def _choose_leader(self) -> None:
+        # A server that was replaced while it was unresponsive has to confirm its claim before it is chosen again.
+        candidates = [claim for claim in self._claims.items() if claim == self._current or claim[0] in self.leaders]
+        best = max(reversed(candidates), key=lambda claim: claim[1], default=None)
+        if best is not None and best != self._current:
+            node, term = best
+            reason = "reports that it is the leader"
+            self._outbox.emit(RoleReported(node, self._clock.machine_us, Role.LEADER.value, term, node, reason))
+        self._current = best
