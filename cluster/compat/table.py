@@ -78,6 +78,7 @@ MODULES: Final[dict[str, str]] = {
     "scenarios.kit.promoter": "scenarios.election.split_brain_scheduler.promoter",
     "scenarios.kit.proxy_answers": "scenarios.kit.proxy_responses",
     "scenarios.kit.proxy_lane": "scenarios.kit.proxy_queue",
+    "scenarios.kit.proxy_queue": "cluster.proxy.delay_queue",
     "scenarios.kit.reaper": "scenarios.election.lock_leak_crash.reaper",
     "scenarios.kit.redis_duty": "scenarios.election.split_brain_scheduler.redis_duty",
     "scenarios.kit.redlock": "scenarios.election.stale_lock_holder.redlock",

@@ -27,6 +27,7 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
     jitter_us: Micros = 0  # uniform ± around delay
     bytes_per_s: int = 0  # 0: not throttled
     lease: int = 0  # id of the fault to which drops are attributed
+    reject: bool = False  # with `cut`, between servers: connections are reset instead of stalled
 
 
 class NodeFault(msgspec.Struct, frozen=True, array_like=True):
@@ -121,6 +122,7 @@ def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
         jitter_us=first.jitter_us + second.jitter_us,
         bytes_per_s=min(first.bytes_per_s or second.bytes_per_s, second.bytes_per_s or first.bytes_per_s),
         lease=worse.lease,
+        reject=first.reject or second.reject,
     )
 
 

@@ -24,25 +24,22 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import socket
-import struct
 from typing import cast
 
 from cluster.core.errors import ProtocolError
 from cluster.faults.plan import LinkFault, compose_links
 from cluster.net.framing import HEADER_BYTES, FrameSplitter
-from cluster.runtime.platform import set_connection_option
+from cluster.proxy.delay_queue import DelayQueue
+from cluster.proxy.relay import Relay, RelayEnd
 from cluster.workload.run_clock import now_us
 from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
-from scenarios.kit.proxy_queue import DelayQueue
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
 from scenarios.kit.rpc import REQUEST_CODEC, RESPONSE_CODEC
 from scenarios.process_messages import ResponseIntercepted, RulesApplied, SetLinkRules
 from scenarios.spec.links import PROXY_STARTED_EVENT, LinkRule, Pair
 
 CONNECTIONS_MAX = 256
-_LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends RST instead of FIN
 
 
 async def main(process: Process) -> None:
@@ -84,7 +81,7 @@ class Proxy:
             connection.reset()
 
     def _accept(self) -> asyncio.Protocol:
-        return _UnidentifiedConnection(self) if self.callers else _Connection(self, self.process.args["src"]).client_end
+        return _UnidentifiedConnection(self) if self.callers else _Connection(self, self.process.args["src"]).caller_end
 
     async def dial(self, target_end: asyncio.Protocol) -> None:
         """Connect the protocol `target_end` to the target. Raise `OSError` on failure."""
@@ -172,25 +169,25 @@ class _UnidentifiedConnection(asyncio.Protocol):
         if not caller:  # already disconnected, or not a member of the group
             transport.abort()
         elif not transport.is_closing():
-            client_end = _Connection(self._proxy, caller).client_end
-            transport.set_protocol(client_end)
-            client_end.connection_made(transport)
+            caller_end = _Connection(self._proxy, caller).caller_end
+            transport.set_protocol(caller_end)
+            caller_end.connection_made(transport)
 
 
-class _Connection:
-    """A proxied connection: a socket to the caller, a socket to the target, and a delay queue in each direction."""
+class _Connection(Relay):
+    """A relay that applies the proxy's rules and, if the traffic consists of RPC frames, its response faults."""
 
     def __init__(self, proxy: Proxy, caller: str) -> None:
+        forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
+        super().__init__(forward, backward, now_us)
         self.proxy = proxy
         self.caller = caller
-        forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
         self._in_flight_calls = InFlightCalls(proxy.response_faults)
-        self.client_end = _ConnectionEnd(self, outgoing=forward, incoming=backward)
-        self.target_end = _ConnectionEnd(self, outgoing=backward, incoming=forward)
+        self._frames = {self.caller_end: FrameSplitter(), self.target_end: FrameSplitter()}
         self._is_dialing = False
 
-    def connected(self, end: _ConnectionEnd) -> None:
-        if end is self.client_end:
+    def connected(self, end: RelayEnd) -> None:
+        if end is self.caller_end:
             if self.proxy.should_reject(self.caller):
                 self.reset()
                 return
@@ -200,7 +197,7 @@ class _Connection:
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and connect to the target once neither is partitioned."""
         forward, backward = self.proxy.faults(self.caller)
-        self.client_end.outgoing.set_fault(forward)
+        self.caller_end.outgoing.set_fault(forward)
         self.target_end.outgoing.set_fault(backward)
         # A connection handshake needs both directions.
         if not (forward.cut or backward.cut or self._is_dialing):
@@ -208,26 +205,44 @@ class _Connection:
             self.proxy.process.tasks.create_task(self._dial())
         self.pump()
 
-    def pump(self) -> None:
-        """Flush due data in both directions, then resume reading wherever the queue has room."""
-        for end in (self.client_end, self.target_end):
-            end.flush()
-        for end in (self.client_end, self.target_end):
-            end.resume_reading_if_room()
-
     async def _dial(self) -> None:
         try:
             await self.proxy.dial(self.target_end)
         except OSError:
             self.reset()
 
-    def inspect_frame(self, end: _ConnectionEnd, body: bytes) -> tuple[float, bool]:
+    def received(self, end: RelayEnd, data: bytes) -> None:
+        if not self.proxy.calls:
+            super().received(end, data)
+            return
+        try:
+            for body in self._frames[end].feed(data):
+                self._forward_frame(end, body)
+        except ProtocolError:
+            self.proxy.process.trace("proxy.garbage")
+            self.reset()
+        else:
+            self.pump()
+
+    def _forward_frame(self, end: RelayEnd, body: bytes) -> None:
+        hold_ms, should_forward = self._inspect_frame(end, body)
+        frame = len(body).to_bytes(HEADER_BYTES, "big") + body
+        if hold_ms:
+            asyncio.get_running_loop().call_later(hold_ms / 1_000, self._send_held_frame, end, frame)
+        elif should_forward:
+            end.outgoing.put(frame, now_us())
+
+    def _send_held_frame(self, end: RelayEnd, frame: bytes) -> None:
+        end.outgoing.put(frame, now_us())
+        self.pump()
+
+    def _inspect_frame(self, end: RelayEnd, body: bytes) -> tuple[float, bool]:
         """Return how long to delay an RPC frame in milliseconds, and whether to forward it at all.
 
         `end` is the socket that received the frame. Only responses are delayed or dropped here. Raise `ProtocolError`
         if the frame is malformed.
         """
-        if end is self.client_end:
+        if end is self.caller_end:
             self._in_flight_calls.track(REQUEST_CODEC.decode_body(body))
             return 0.0, True
         claim = self._in_flight_calls.pop_claim(RESPONSE_CODEC.decode_body(body))
@@ -239,110 +254,5 @@ class _Connection:
         process.send_to_runner(ResponseIntercepted(process.name, claim.fault.step, claim.value))
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
-    def reject_malformed(self) -> None:
-        self.proxy.process.trace("proxy.garbage")
-        self.reset()
-
-    def lost(self, end: _ConnectionEnd) -> None:
-        """Handle the loss of one socket. The other one closes after its queued data has been delivered."""
-        end.outgoing.end()
-        self.pump()
-        if not (self.client_end.open or self.target_end.open):
-            self.proxy.closed(self)
-
-    def reset(self) -> None:
-        """Close both sockets at once, and discard the queued data."""
-        self.client_end.abort()
-        self.target_end.abort()
+    def closed(self) -> None:
         self.proxy.closed(self)
-
-
-class _ConnectionEnd(asyncio.Protocol):
-    """One socket of a proxied connection. It queues received data in `outgoing`, and writes from `incoming`."""
-
-    def __init__(self, connection: _Connection, outgoing: DelayQueue, incoming: DelayQueue) -> None:
-        self.outgoing = outgoing
-        self._incoming = incoming
-        self._connection = connection
-        self._frames = FrameSplitter()
-        self._transport: asyncio.Transport | None = None
-        self._timer: asyncio.TimerHandle | None = None
-        self._aborted = False
-        self._is_write_paused = False  # the peer is not reading
-        self.open = False
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
-        self.open = True
-        if self._aborted:  # reset while connecting
-            self.abort()
-        else:
-            self._connection.connected(self)
-
-    def data_received(self, data: bytes) -> None:
-        if not self._connection.proxy.calls:
-            self.outgoing.put(data, now_us())
-        else:
-            try:
-                for body in self._frames.feed(data):
-                    self._forward_frame(body)
-            except ProtocolError:
-                self._connection.reject_malformed()
-                return
-        self._connection.pump()
-
-    def _forward_frame(self, body: bytes) -> None:
-        hold_ms, should_forward = self._connection.inspect_frame(self, body)
-        frame = len(body).to_bytes(HEADER_BYTES, "big") + body
-        if hold_ms:
-            asyncio.get_running_loop().call_later(hold_ms / 1_000, self._send_held_frame, frame)
-        elif should_forward:
-            self.outgoing.put(frame, now_us())
-
-    def _send_held_frame(self, frame: bytes) -> None:
-        self.outgoing.put(frame, now_us())
-        self._connection.pump()
-
-    def flush(self) -> None:
-        """Write the data that is due, and set a timer for the rest."""
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
-        if self._transport is None or not self.open or self._is_write_paused:
-            return
-        for chunk in self._incoming.take(now_us()):
-            self._transport.write(chunk)
-        if self._incoming.finished:
-            self._transport.close()
-        elif (due_us := self._incoming.next_due_us) is not None:
-            self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / 1e6, self._connection.pump)
-
-    def resume_reading_if_room(self) -> None:
-        """Read only while the queue has room and the direction is not partitioned. A partition hides even EOF."""
-        if self._transport is None or not self.open:
-            return
-        if self.outgoing.cut or self.outgoing.full:
-            self._transport.pause_reading()
-        else:
-            self._transport.resume_reading()
-
-    def pause_writing(self) -> None:
-        self._is_write_paused = True
-
-    def resume_writing(self) -> None:
-        self._is_write_paused = False
-        self._connection.pump()
-
-    def abort(self) -> None:
-        self._aborted = True
-        if self._transport is not None and self.open:
-            sock = self._transport.get_extra_info("socket")
-            if sock.family != socket.AF_UNIX:
-                set_connection_option(sock, socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET)
-            self._transport.abort()
-
-    def connection_lost(self, exc: Exception | None) -> None:
-        self.open = False
-        if self._timer is not None:
-            self._timer.cancel()
-        self._connection.lost(self)

@@ -1,15 +1,11 @@
-"""Identifies the local process at the other end of a TCP connection, so that a proxy can apply per-link faults.
-
-An etcd member advertises one address to all its peers, and not every peer request names its sender. Only the kernel
-can attribute every connection.
-"""
+"""Identifies which process of an incident, such as an etcd member, has connected to a shared proxy."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
 
-import psutil
+from cluster.proxy.owners import has_connection
 
 
 def identify_caller(port: int, pid_files: Mapping[str, str]) -> str:
@@ -19,9 +15,9 @@ def identify_caller(port: int, pid_files: Mapping[str, str]) -> str:
     """
     for name, file in pid_files.items():
         try:
-            connections = psutil.Process(int(Path(file).read_text(encoding="ascii"))).net_connections("tcp4")
-        except (OSError, ValueError, psutil.Error):  # the process is not running
+            pid = int(Path(file).read_text(encoding="ascii"))
+        except (OSError, ValueError):  # the process is not running
             continue
-        if any(connection.laddr.port == port for connection in connections):
+        if has_connection(pid, port):
             return name
     return ""

@@ -8,7 +8,7 @@ import hypothesis
 import hypothesis.strategies as st
 
 from cluster.faults.plan import LinkFault
-from scenarios.kit.proxy_queue import WAITING_BYTES_MAX, DelayQueue
+from cluster.proxy.delay_queue import WAITING_BYTES_MAX, DelayQueue
 
 HEALTHY = LinkFault("a", "b")
 CUT = LinkFault("a", "b", cut=True)

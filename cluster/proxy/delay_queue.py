@@ -14,6 +14,7 @@ import msgspec
 
 from cluster.core.types import Micros, Rng
 from cluster.faults.plan import LinkFault, decide
+from cluster.proxy.throttle import Reservation, Throttle
 
 WAITING_BYTES_MAX = 256 * 1024
 
@@ -29,12 +30,25 @@ class DelayQueue:
         self._ended = False
         self._fault: LinkFault | None = None
         self._last_due_us: Micros = 0
+        self._throttle: Throttle | None = None
+        self._reservation: Reservation | None = None  # for the start of the first chunk
+        self._is_healthy = True
         self.cut = False
 
-    def set_fault(self, fault: LinkFault) -> None:
-        """Apply `fault` from now on. Queued chunks keep their release times."""
+    def set_fault(self, fault: LinkFault, throttle: Throttle | None = None) -> None:
+        """Apply `fault`, and the link's bandwidth limit if any, from now on. Queued chunks keep their delays."""
         self.cut = fault.cut
         self._fault = msgspec.structs.replace(fault, cut=False, loss=fault.loss if self._lossy else 0.0)
+        self._is_healthy = throttle is None and fault == LinkFault(fault.source, fault.target)
+        if throttle is not self._throttle:
+            self._throttle = throttle
+            self._reservation = None
+
+    def limit_delays(self, latest_us: Micros) -> None:
+        """Release queued chunks by `latest_us`, so that a long delay does not block the stream after it has ended."""
+        if self._last_due_us > latest_us:
+            self._last_due_us = latest_us
+            self._waiting = deque((min(due_us, latest_us), chunk) for due_us, chunk in self._waiting)
 
     def put(self, chunk: bytes, now_us: Micros) -> None:
         """Queue a chunk with the link's current delay. A lossy queue may drop it instead."""
@@ -51,9 +65,36 @@ class DelayQueue:
         """Remove and return the chunks that are due."""
         taken: list[bytes] = []
         while self._waiting and self._waiting[0][0] <= now_us and not self.cut:
-            taken.append(self._waiting.popleft()[1])
-            self._waiting_bytes -= len(taken[-1])
+            chunk = self._waiting.popleft()[1] if self._throttle is None else self._take_slice(self._throttle, now_us)
+            if chunk is None:
+                break
+            taken.append(chunk)
+            self._waiting_bytes -= len(chunk)
         return taken
+
+    def _take_slice(self, throttle: Throttle, now_us: Micros) -> bytes | None:
+        """Remove and return as much of the first chunk as the throttle allows, or None if it must wait."""
+        due_us, chunk = self._waiting[0]
+        if self._reservation is None:
+            self._reservation = throttle.reserve(len(chunk), due_us, now_us)
+        if self._reservation.due_us > now_us:
+            return None
+        size_bytes = self._reservation.size_bytes
+        self._reservation = None
+        if size_bytes < len(chunk):
+            self._waiting[0] = (due_us, chunk[size_bytes:])
+        else:
+            self._waiting.popleft()
+        return chunk[:size_bytes]
+
+    @property
+    def is_transparent(self) -> bool:
+        """Whether a new chunk would be released at once and unchanged, so that it can bypass the queue."""
+        return self._is_healthy and not self._waiting
+
+    @property
+    def waiting_bytes(self) -> int:
+        return self._waiting_bytes
 
     @property
     def full(self) -> bool:
@@ -67,4 +108,6 @@ class DelayQueue:
     @property
     def next_due_us(self) -> Micros | None:
         """The release time of the next chunk, or None if the queue is empty or partitioned."""
-        return self._waiting[0][0] if self._waiting and not self.cut else None
+        if not self._waiting or self.cut:
+            return None
+        return self._waiting[0][0] if self._reservation is None else self._reservation.due_us

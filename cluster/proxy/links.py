@@ -1,0 +1,102 @@
+"""The current fault and the traffic counters of each directed link between servers. Does no I/O."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+import msgspec
+
+from cluster.core.types import NodeId
+from cluster.faults.plan import FaultPlan, LinkFault
+from cluster.proxy.throttle import Throttle
+
+# Stands for all processes that are not servers. No fault applies to its links.
+CLIENT: Final[NodeId] = "client"
+
+
+class LinkCounters(msgspec.Struct):
+    """The cumulative traffic from `source` to `target`. Either can be `CLIENT`.
+
+    Bytes count in the direction in which they flow, and connections in the direction in which they were dialed.
+
+    Attributes:
+        reads: The chunks read from the source, which approximate its messages.
+        sent_bytes: Read from the source. This includes the bytes that a fault holds or delays.
+        held_bytes: Kept from the target by a partition, even if they were delivered after it healed.
+        stalled_connections: Dialed during a partition.
+        rejected_connections: Reset or refused by `reject`.
+        fault_id: The partition that last blocked something, or 0.
+    """
+
+    source: NodeId
+    target: NodeId
+    reads: int = 0
+    sent_bytes: int = 0
+    held_bytes: int = 0
+    connections: int = 0
+    open_connections: int = 0
+    stalled_connections: int = 0
+    rejected_connections: int = 0
+    fault_id: int = 0
+
+    @property
+    def blocked(self) -> int:
+        """The bytes and connections that partitions have blocked. A partition that does not raise it had no effect."""
+        return self.held_bytes + self.stalled_connections + self.rejected_connections
+
+
+class Link:
+    """The state that all connections share for one direction between two processes."""
+
+    def __init__(self, source: NodeId, target: NodeId, blocked_by_fault: Counter[int]) -> None:
+        self._blocked_by_fault = blocked_by_fault
+        self.counters = LinkCounters(source, target)
+        self.fault = LinkFault(source, target)
+        self.throttle: Throttle | None = None
+
+    def set_fault(self, fault: LinkFault) -> None:
+        if fault.bytes_per_s != self.fault.bytes_per_s:
+            self.throttle = Throttle(fault.bytes_per_s) if fault.bytes_per_s else None
+        self.fault = fault
+
+    def count_blocked(self, *, held_bytes: int = 0, stalled: int = 0, rejected: int = 0) -> None:
+        """Attribute held bytes, stalled connections or rejected connections to the current partition."""
+        self.counters.held_bytes += held_bytes
+        self.counters.stalled_connections += stalled
+        self.counters.rejected_connections += rejected
+        self.counters.fault_id = self.fault.lease
+        self._blocked_by_fault[self.fault.lease] += held_bytes + stalled + rejected
+
+
+class LinkTable:
+    """The links that have been used, with their faults from the current plan."""
+
+    def __init__(self) -> None:
+        self.blocked_by_fault: Counter[int] = Counter()
+        self._links: dict[tuple[NodeId, NodeId], Link] = {}
+        self._faults: dict[tuple[NodeId, NodeId], LinkFault] = {}
+
+    def get(self, source: NodeId, target: NodeId) -> Link:
+        """Return a link, creating it on first use."""
+        pair = (source, target)
+        if pair not in self._links:
+            self._links[pair] = Link(source, target, self.blocked_by_fault)
+            self._update(pair)
+        return self._links[pair]
+
+    def set_plan(self, plan: FaultPlan) -> None:
+        # A byte stream cannot lose, duplicate or reorder data.
+        self._faults = {
+            (fault.source, fault.target): msgspec.structs.replace(fault, loss=0.0, duplicate=0.0, reorder=0.0)
+            for fault in plan.links
+        }
+        for pair in self._links:
+            self._update(pair)
+
+    def counters(self) -> tuple[LinkCounters, ...]:
+        """Return a copy of every link's counters."""
+        return tuple(msgspec.structs.replace(link.counters) for link in self._links.values())
+
+    def _update(self, pair: tuple[NodeId, NodeId]) -> None:
+        self._links[pair].set_fault(self._faults.get(pair) or LinkFault(*pair))

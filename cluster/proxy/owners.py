@@ -1,0 +1,114 @@
+"""Identifies the local process at the other end of a TCP connection, so that a proxy can apply per-link faults.
+
+An etcd member advertises one address to all its peers, and not every peer request names its sender. Only the kernel
+can attribute every connection. A lookup can take milliseconds, so call these functions in a thread.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from enum import Enum, auto
+
+import psutil
+
+from cluster.core.types import NodeId
+from cluster.runtime.platform import TcpAddress, find_tcp_socket, has_socket_inode, supports_socket_lookup
+
+
+class Outsider(Enum):
+    """The owner of a connection that belongs to no server."""
+
+    CLIENT = auto()  # another process of this user
+    OTHER_USER = auto()
+    # The caller has already closed its socket. Without the kernel's socket lookup, this also covers other users.
+    UNKNOWN = auto()
+
+
+def find_owner(source: TcpAddress, destination: TcpAddress, groups: Mapping[int, NodeId]) -> NodeId | Outsider:
+    """Return the owner of the socket that connected from `source` to `destination`.
+
+    `groups` maps process group IDs to servers. A server owns the sockets of its group and of the group's descendants,
+    even if they have switched to another user.
+    """
+    if supports_socket_lookup():
+        return _find_owner_by_inode(source, destination, groups)
+    return _find_owner_by_port(source[1], destination[1], groups)
+
+
+def has_connection(pid: int, source_port: int, destination_port: int | None = None) -> bool:
+    """Return whether a process has a TCP socket with these ports. Return False if it cannot be inspected."""
+    try:
+        connections = psutil.Process(pid).net_connections("tcp")
+    except (OSError, ValueError, psutil.Error):
+        return False
+    return any(
+        connection.laddr.port == source_port
+        and (destination_port is None or connection.raddr[1:] == (destination_port,))
+        for connection in connections
+    )
+
+
+def _find_owner_by_inode(
+    source: TcpAddress, destination: TcpAddress, groups: Mapping[int, NodeId]
+) -> NodeId | Outsider:
+    found = find_tcp_socket(source, destination)
+    if found is None:
+        return Outsider.UNKNOWN
+    for pid, server in _list_server_processes(groups):
+        if has_socket_inode(pid, found.inode):
+            return server
+    # A server that closed the socket during the search must not pass as a client, which no partition blocks.
+    if find_tcp_socket(source, destination) != found:
+        return Outsider.UNKNOWN
+    return Outsider.CLIENT if found.uid == os.geteuid() else Outsider.OTHER_USER
+
+
+def _find_owner_by_port(source_port: int, destination_port: int, groups: Mapping[int, NodeId]) -> NodeId | Outsider:
+    for pid, server in _list_server_processes(groups):
+        if has_connection(pid, source_port, destination_port):
+            return server
+    # Listing the sockets of the whole system needs root on macOS. A client is most likely a recent process.
+    for pid in reversed(psutil.pids()):
+        if _is_same_user(pid) and has_connection(pid, source_port, destination_port):
+            return Outsider.CLIENT
+    return Outsider.UNKNOWN
+
+
+def _is_same_user(pid: int) -> bool:
+    try:
+        return psutil.Process(pid).uids().effective == os.geteuid()
+    except psutil.Error:
+        return False
+
+
+def _list_server_processes(groups: Mapping[int, NodeId]) -> Iterator[tuple[int, NodeId]]:
+    """Yield each server process with its server, starting with those that are cheapest to find."""
+    yield from groups.items()  # a group's ID is the PID of its leader
+    members = []
+    others = []
+    for pid in psutil.pids():
+        with suppress(OSError):
+            if (server := groups.get(os.getpgid(pid))) is None:
+                others.append(pid)
+            else:
+                members.append((pid, server))
+    yield from ((pid, server) for pid, server in members if pid not in groups)
+    if members:
+        yield from _list_descendants(members, others)
+
+
+def _list_descendants(ancestors: list[tuple[int, NodeId]], candidates: list[int]) -> Iterator[tuple[int, NodeId]]:
+    """Yield the candidates that descend from a server process. PostgreSQL's workers, for example, leave its group."""
+    children = defaultdict(list)
+    for pid in candidates:
+        with suppress(psutil.Error):
+            children[psutil.Process(pid).ppid()].append(pid)
+    pending = list(ancestors)
+    while pending:
+        parent, server = pending.pop()
+        for pid in children.pop(parent, ()):
+            yield pid, server
+            pending.append((pid, server))

@@ -1,0 +1,202 @@
+"""Relays the bytes of one proxied connection through a delay queue in each direction.
+
+The *caller* is the process that connected to the proxy, and the *target* is the process behind the proxy.
+
+Invariants:
+- A partition is a black hole: it hides data, EOF and errors until it heals. Only `Relay.reset` bypasses the queues.
+- Buffers are bounded by pausing reads.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import struct
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import cast
+
+from cluster.core.types import SECOND, Micros
+from cluster.proxy.delay_queue import DelayQueue
+from cluster.runtime.platform import set_connection_option
+
+_LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout
+
+
+def reset_on_close(connection: socket.socket) -> None:
+    """Make closing a TCP socket send RST instead of FIN."""
+    if connection.family != socket.AF_UNIX:
+        set_connection_option(connection, socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET)
+
+
+class Relay(ABC):
+    """A socket to the caller, a socket to the target, and the queues between them.
+
+    A subclass sets the faults of the queues and connects `target_end`. By default, EOF or an error on one socket
+    closes the other after the queued data. A subclass can override `received_eof` to support half-close.
+    """
+
+    def __init__(self, forward: DelayQueue, backward: DelayQueue, now_us: Callable[[], Micros]) -> None:
+        self.now_us = now_us
+        self.caller_end = RelayEnd(self, outgoing=forward, incoming=backward)
+        self.target_end = RelayEnd(self, outgoing=backward, incoming=forward)
+
+    @abstractmethod
+    def connected(self, end: RelayEnd) -> None:
+        """Handle the connection of one socket."""
+
+    @abstractmethod
+    def closed(self) -> None:
+        """Forget the connection, which has no open socket left. May be called more than once."""
+
+    def received(self, end: RelayEnd, data: bytes) -> None:
+        """Forward data that arrived on `end`."""
+        other = self.opposite(end)
+        if end.outgoing.is_transparent and other.is_writable:
+            other.write(data)
+        else:
+            end.outgoing.put(data, self.now_us())
+            self.pump()
+
+    def received_eof(self, end: RelayEnd) -> bool:
+        """Handle EOF on `end`. Return whether its socket stays open for writing."""
+        return False
+
+    def should_read(self, end: RelayEnd) -> bool:
+        """Return whether to read from `end` now."""
+        return not (end.outgoing.cut or end.outgoing.full)
+
+    def finish(self, end: RelayEnd) -> None:
+        """Signal the end of the stream to `end`, which has been sent all queued data. May be called more than once."""
+        end.close()
+
+    def lost(self, end: RelayEnd) -> None:
+        """Handle the loss of one socket. The other one is finished after its queued data has been delivered."""
+        end.outgoing.end()
+        self.pump()
+        if not (self.caller_end.is_open or self.target_end.is_open):
+            self.closed()
+
+    def opposite(self, end: RelayEnd) -> RelayEnd:
+        return self.target_end if end is self.caller_end else self.caller_end
+
+    def pump(self) -> None:
+        """Write the due data in both directions, then pause or resume reading."""
+        self.caller_end.flush()
+        self.target_end.flush()
+        self.caller_end.update_reading()
+        self.target_end.update_reading()
+
+    def reset(self) -> None:
+        """Close both sockets at once, and discard the queued data."""
+        self.caller_end.abort()
+        self.target_end.abort()
+        self.closed()
+
+
+class RelayEnd(asyncio.Protocol):
+    """One socket of a relay. Data received on it goes to `outgoing`, and data from `incoming` is written to it.
+
+    Attributes:
+        has_failed: The socket was reset, or could not be connected.
+    """
+
+    def __init__(self, relay: Relay, outgoing: DelayQueue, incoming: DelayQueue) -> None:
+        self.outgoing = outgoing
+        self.is_open = False
+        self.has_failed = False
+        self.has_received_eof = False
+        self._incoming = incoming
+        self._relay = relay
+        self._transport: asyncio.Transport  # set while `is_open`
+        self._timer: asyncio.TimerHandle | None = None
+        self._is_aborted = False
+        self._is_write_paused = False  # the peer is not reading
+
+    @property
+    def is_writable(self) -> bool:
+        return self.is_open and not self._is_write_paused and not self._transport.is_closing()
+
+    def write(self, data: bytes) -> None:
+        self._transport.write(data)
+
+    def flush(self) -> None:
+        """Write the data that is due, and set a timer for the rest."""
+        self._cancel_timer()
+        if not self.is_writable:
+            return
+        now_us = self._relay.now_us
+        if chunks := self._incoming.take(now_us()):
+            self._transport.write(b"".join(chunks))
+        if self._incoming.finished:
+            self._relay.finish(self)
+        elif (due_us := self._incoming.next_due_us) is not None:
+            self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / SECOND, self._relay.pump)
+
+    def update_reading(self) -> None:
+        """Pause or resume reading, as the relay requires."""
+        if not self.is_open or self.has_received_eof:
+            return
+        if self._relay.should_read(self):
+            self._transport.resume_reading()
+        else:
+            self._transport.pause_reading()
+
+    def write_eof(self) -> None:
+        """Close the sending side after the buffered data."""
+        try:
+            self._transport.write_eof()
+        except OSError:  # the peer has reset the connection
+            self.abort()
+
+    def close(self) -> None:
+        """Close the socket after the buffered data."""
+        self._transport.close()
+
+    def abort(self) -> None:
+        """Reset the socket now, or as soon as it connects."""
+        was_aborted = self._is_aborted
+        self._is_aborted = True
+        if self.is_open and not was_aborted:
+            self._reset_transport()
+
+    def _reset_transport(self) -> None:
+        if (connection := self._transport.get_extra_info("socket")) is not None and connection.fileno() >= 0:
+            reset_on_close(connection)
+        self._transport.abort()
+
+    def _cancel_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+
+    # ---- asyncio.Protocol -------------------------------------------------------------------------------------------
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        self.is_open = True
+        if self._is_aborted:
+            self._reset_transport()
+        else:
+            self._relay.connected(self)
+
+    def data_received(self, data: bytes) -> None:
+        self._relay.received(self, data)
+
+    def eof_received(self) -> bool:
+        self.has_received_eof = True
+        return self._relay.received_eof(self)
+
+    def pause_writing(self) -> None:
+        self._is_write_paused = True
+
+    def resume_writing(self) -> None:
+        self._is_write_paused = False
+        # Not inline: asyncio reports the loss of a connection twice if this callback closes the transport.
+        asyncio.get_running_loop().call_soon(self._relay.pump)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.is_open = False
+        self.has_failed = exc is not None
+        self._cancel_timer()
+        self._relay.lost(self)

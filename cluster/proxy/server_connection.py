@@ -1,0 +1,120 @@
+"""One connection through the proxy of a server: applies the faults of its two links, and counts its traffic.
+
+Invariants:
+- A fault applies to the direction in which bytes flow, whichever side dialed.
+- A half-close or a reset reaches the other side after the data that preceded it.
+- The target does not see a connection that was both opened and closed during a partition.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from cluster.core.types import Micros, Rng
+from cluster.proxy.delay_queue import DelayQueue
+from cluster.proxy.links import Link
+from cluster.proxy.relay import Relay, RelayEnd
+
+
+class ServerConnection(Relay):
+    """A relay between a caller and a server.
+
+    `links` are the links from the caller to the server and back. `dial` starts a task that connects the given protocol
+    to the server and returns whether it succeeded. `on_closed` is called once.
+    """
+
+    def __init__(
+        self,
+        links: tuple[Link, Link],
+        rng: Rng,
+        now_us: Callable[[], Micros],
+        dial: Callable[[RelayEnd], asyncio.Task[bool]],
+        on_closed: Callable[[ServerConnection], object],
+    ) -> None:
+        super().__init__(DelayQueue(rng, lossy=False), DelayQueue(rng, lossy=False), now_us)
+        self.forward, self.backward = links
+        self._dial = dial
+        self._on_closed = on_closed
+        self._dialing: asyncio.Task[bool] | None = None
+        self._is_closed = False
+        self._count_opened()
+
+    def move_to(self, links: tuple[Link, Link]) -> None:
+        """Attribute the connection to another caller from now on."""
+        self.forward.counters.connections -= 1
+        self.forward.counters.open_connections -= 1
+        self.forward, self.backward = links
+        self._count_opened()
+        self.apply_faults()
+
+    def _count_opened(self) -> None:
+        self.forward.counters.connections += 1
+        self.forward.counters.open_connections += 1
+        if self.forward.fault.cut and not self.forward.fault.reject:
+            self.forward.count_blocked(stalled=1)
+
+    def apply_faults(self) -> None:
+        """Apply the links' current faults, and connect to the target unless a partition hides the caller from it."""
+        if self.forward.fault.reject or self.backward.fault.reject:
+            (self.forward if self.forward.fault.reject else self.backward).count_blocked(rejected=1)
+            self.reset()
+            return
+        for link, queue in ((self.forward, self.caller_end.outgoing), (self.backward, self.target_end.outgoing)):
+            if link.fault.cut and not queue.cut and queue.waiting_bytes:
+                link.count_blocked(held_bytes=queue.waiting_bytes)
+            queue.set_fault(link.fault, link.throttle)
+            queue.limit_delays(self.now_us() + link.fault.delay_us + link.fault.jitter_us)
+        if self._dialing is None and not self.forward.fault.cut:
+            self._dialing = self._dial(self.target_end)
+            self._dialing.add_done_callback(self._handle_dial_result)
+        self.pump()
+
+    def _handle_dial_result(self, dialing: asyncio.Task[bool]) -> None:
+        if not dialing.cancelled() and not dialing.result():
+            self.target_end.has_failed = True
+            self.lost(self.target_end)
+
+    def connected(self, end: RelayEnd) -> None:
+        self.apply_faults()
+
+    def received(self, end: RelayEnd, data: bytes) -> None:
+        link = self.forward if end is self.caller_end else self.backward
+        link.counters.reads += 1
+        link.counters.sent_bytes += len(data)
+        if link.fault.cut:
+            link.count_blocked(held_bytes=len(data))
+        super().received(end, data)
+
+    def should_read(self, end: RelayEnd) -> bool:
+        # Reading continues during a partition, to count the held bytes and to notice callers that give up.
+        return not end.outgoing.full
+
+    def received_eof(self, end: RelayEnd) -> bool:
+        if self._dialing is None:
+            # On a real network the handshake would have timed out. Keeping such connections would let the retries
+            # during a long partition exhaust the connection limit.
+            self.reset()
+        else:
+            end.outgoing.put(b"", self.now_us())  # delays the EOF like data
+            end.outgoing.end()
+            self.pump()
+        return True
+
+    def finish(self, end: RelayEnd) -> None:
+        if self.opposite(end).has_failed:
+            end.abort()
+        elif end.has_received_eof or not self.opposite(end).is_open:
+            end.close()
+        else:
+            end.write_eof()
+
+    def closed(self) -> None:
+        if self._is_closed:
+            return
+        self._is_closed = True
+        self.target_end.abort()  # in case it is still connecting
+        if self._dialing is not None:
+            self._dialing.cancel()
+        self.forward.counters.open_connections -= 1
+        self._on_closed(self)

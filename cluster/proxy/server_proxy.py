@@ -1,0 +1,217 @@
+"""The fault-injecting proxy in front of the servers of a server file.
+
+Each proxied port has one listener, which all callers share. The proxy looks up the owner of each connection to find
+the link whose faults apply.
+
+Invariants:
+- Listeners and targets are on 127.0.0.1.
+- No byte is forwarded before the caller is known to be a server or another process of this user (a *client*).
+- No fault applies to a client.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from enum import StrEnum
+from functools import partial
+from typing import Any, Final, NamedTuple, TypeVar
+
+from cluster.clock import monotonic
+from cluster.core.errors import EnvironmentFailed
+from cluster.core.types import Micros, NodeId, Rng
+from cluster.faults.plan import FaultPlan
+from cluster.proxy.links import CLIENT, Link, LinkCounters, LinkTable
+from cluster.proxy.owners import Outsider, find_owner
+from cluster.proxy.relay import RelayEnd, reset_on_close
+from cluster.proxy.server_connection import ServerConnection
+from cluster.runtime.platform import TcpAddress, set_connection_option
+
+CONNECTIONS_MAX = 2_048
+# From one server, or from all clients together, to one server. One caller cannot use up `CONNECTIONS_MAX`.
+LINK_CONNECTIONS_MAX = 256
+
+_HOST: Final = "127.0.0.1"
+_ACCEPT_RETRY_S: Final = 0.1
+
+_Result = TypeVar("_Result")
+
+
+class Refusal(StrEnum):
+    """Why the proxy reset a new connection, other than for a fault."""
+
+    OTHER_USER = "other_user"
+    UNKNOWN_OWNER = "unknown_owner"  # see `Outsider.UNKNOWN`
+    CONNECTION_LIMIT = "connection_limit"
+    TARGET_DOWN = "target_down"
+
+
+class _Route(NamedTuple):
+    """A proxied port: `port` is the proxy's, and `target_port` is the one on which `server` listens."""
+
+    server: NodeId
+    port: int
+    target_port: int
+
+
+class ServerProxy:
+    """The listeners and connections of all servers of a lab. Use it only on the thread of the event loop.
+
+    Its tasks run in `tasks`, so call `close` before leaving that group. `rng` samples the jitter.
+
+    Attributes:
+        refusals: The number of refused connections, by reason.
+    """
+
+    def __init__(self, tasks: asyncio.TaskGroup, rng: Rng, now_us: Callable[[], Micros] = monotonic.now_us) -> None:
+        self.refusals: Counter[Refusal] = Counter()
+        self._task_group = tasks
+        self._rng = rng
+        self._now_us = now_us
+        self._links = LinkTable()
+        self._groups: dict[int, NodeId] = {}  # replaced on every change, because lookup threads read it
+        self._listeners: list[socket.socket] = []
+        self._unidentified: set[socket.socket] = set()
+        self._connections: dict[ServerConnection, tuple[TcpAddress, _Route]] = {}
+        self._tasks: set[asyncio.Task[Any]] = set()
+
+    def listen(self, server: NodeId, port: int, target_port: int) -> None:
+        """Forward connections from `port` to the server's `target_port`. Raise `EnvironmentFailed` if binding fails."""
+        try:
+            listener = socket.create_server((_HOST, port), backlog=LINK_CONNECTIONS_MAX)
+        except OSError as error:
+            raise EnvironmentFailed(f"cannot open the proxy of {server} on port {port}: {error.strerror}") from error
+        listener.setblocking(False)
+        self._listeners.append(listener)
+        self._watch(listener, _Route(server, port, target_port))
+
+    def set_process_group(self, server: NodeId, group: int | None) -> None:
+        """Record the process group of a server that has started, or None for one that has exited.
+
+        The server may already have connected, so the connections of clients are looked up again.
+        """
+        self._groups = {known: name for known, name in self._groups.items() if name != server}
+        if group is None:
+            return
+        self._groups[group] = server
+        for connection in self._connections:
+            if connection.forward.counters.source == CLIENT:
+                self._start(self._identify_again(connection))
+
+    def set_plan(self, plan: FaultPlan) -> None:
+        """Replace the faults. They apply to all connections by the time this method returns."""
+        self._links.set_plan(plan)
+        for connection in tuple(self._connections):
+            connection.apply_faults()
+
+    def counters(self) -> tuple[LinkCounters, ...]:
+        """Return a snapshot of the counters of every link that has had a connection in either direction."""
+        return self._links.counters()
+
+    def blocked_by_fault(self) -> dict[int, int]:
+        """Return `LinkCounters.blocked` summed by fault ID. A partition that blocked nothing is absent."""
+        return dict(self._links.blocked_by_fault)
+
+    def close(self) -> None:
+        """Stop listening, reset all connections and cancel the proxy's tasks."""
+        while self._listeners:
+            listener = self._listeners.pop()
+            asyncio.get_running_loop().remove_reader(listener)
+            listener.close()
+        for connection in tuple(self._connections):
+            connection.reset()
+        for task in self._tasks:
+            task.cancel()
+        while self._unidentified:
+            self._unidentified.pop().close()
+
+    def _start(self, work: Coroutine[None, None, _Result]) -> asyncio.Task[_Result]:
+        task = self._task_group.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    # ---- new connections --------------------------------------------------------------------------------------------
+
+    def _watch(self, listener: socket.socket, route: _Route) -> None:
+        if listener in self._listeners:
+            asyncio.get_running_loop().add_reader(listener, self._accept, listener, route)
+
+    def _accept(self, listener: socket.socket, route: _Route) -> None:
+        try:
+            accepted, source = listener.accept()
+        except (BlockingIOError, ConnectionAbortedError):
+            return
+        except OSError:  # out of descriptors; the listener stays readable, so retrying at once would spin
+            loop = asyncio.get_running_loop()
+            loop.remove_reader(listener)
+            loop.call_later(_ACCEPT_RETRY_S, self._watch, listener, route)
+            return
+        if not source:  # macOS has no peer address for a connection that was reset before it was accepted
+            self._refuse(accepted, Refusal.UNKNOWN_OWNER)
+        elif len(self._connections) + len(self._unidentified) >= CONNECTIONS_MAX:
+            self._refuse(accepted, Refusal.CONNECTION_LIMIT)
+        else:
+            self._unidentified.add(accepted)
+            self._start(self._admit(accepted, source, route))
+
+    async def _admit(self, accepted: socket.socket, source: TcpAddress, route: _Route) -> None:
+        """Identify the caller of an accepted connection, and then relay or refuse the connection."""
+        owner = await self._find_owner(source, route)
+        self._unidentified.remove(accepted)
+        if owner is Outsider.OTHER_USER or owner is Outsider.UNKNOWN:
+            self._refuse(accepted, Refusal.OTHER_USER if owner is Outsider.OTHER_USER else Refusal.UNKNOWN_OWNER)
+            return
+        links = self._links_between(CLIENT if owner is Outsider.CLIENT else owner, route.server)
+        if links[0].counters.open_connections >= LINK_CONNECTIONS_MAX:
+            self._refuse(accepted, Refusal.CONNECTION_LIMIT)
+            return
+        set_connection_option(accepted, socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        dial = partial(self._start_dialing, route.target_port)
+        connection = ServerConnection(links, self._rng, self._now_us, dial, self._connections.pop)
+        self._connections[connection] = (source, route)
+        try:
+            await asyncio.get_running_loop().connect_accepted_socket(lambda: connection.caller_end, accepted)
+        except OSError:
+            accepted.close()
+            connection.reset()
+
+    def _refuse(self, accepted: socket.socket, reason: Refusal) -> None:
+        self.refusals[reason] += 1
+        with accepted:
+            reset_on_close(accepted)
+
+    async def _find_owner(self, source: TcpAddress, route: _Route) -> NodeId | Outsider:
+        """Look up the owner of a connection in a thread. Repeat the lookup if it may have missed a new server."""
+        while True:
+            groups = self._groups
+            try:
+                owner = await asyncio.to_thread(find_owner, source, (_HOST, route.port), groups)
+            except OSError:  # out of descriptors
+                return Outsider.UNKNOWN
+            if groups is self._groups or not isinstance(owner, Outsider):
+                return owner
+
+    async def _identify_again(self, connection: ServerConnection) -> None:
+        if connection not in self._connections:
+            return
+        source, route = self._connections[connection]
+        owner = await self._find_owner(source, route)
+        if not isinstance(owner, Outsider) and connection in self._connections:
+            connection.move_to(self._links_between(owner, route.server))
+
+    def _links_between(self, caller: NodeId, server: NodeId) -> tuple[Link, Link]:
+        return self._links.get(caller, server), self._links.get(server, caller)
+
+    def _start_dialing(self, port: int, target_end: RelayEnd) -> asyncio.Task[bool]:
+        return self._start(self._dial(port, target_end))
+
+    async def _dial(self, port: int, target_end: RelayEnd) -> bool:
+        try:
+            await asyncio.get_running_loop().create_connection(lambda: target_end, _HOST, port)
+        except OSError:
+            self.refusals[Refusal.TARGET_DOWN] += 1
+            return False
+        return True
