@@ -7,7 +7,7 @@ from textwrap import wrap
 
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup
-from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
+from tui.modes.lab.panes.log_lines import filtered_lines, selected_index, server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import ELLIPSIS, clip, clock, fit, truncate_at_clause, width_of, window_around
 
@@ -58,7 +58,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     zero_us = view.lab.at_us if view.lab else 0
-    node_cells = 7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6
+    node_cells = max(7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6, server_name_width(view) + 1)
     selected = selected_index(lines, ui)
     entries = {
         index: _entry(lines[index], zero_us, width, node_cells, is_selected=index == selected and not ui.follow)

@@ -38,6 +38,11 @@ def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
     return matches
 
 
+def server_name_width(view: ClusterView) -> int:
+    """Return the width of the longest server name with a count of other reporters, as in `etcd1+2`. 0 if no servers."""
+    return max((len(server.name) + 2 for server in view.servers), default=0)
+
+
 def line_keys(lines: Sequence[LineGroup]) -> list[LineKey]:
     """Return the `LineKey` of each line."""
     occurrences = Counter[Micros]()

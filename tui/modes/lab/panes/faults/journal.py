@@ -8,7 +8,7 @@ from cluster.commands import display_command
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import LineGroup
-from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
+from tui.modes.lab.panes.log_lines import filtered_lines, selected_index, server_name_width
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, clock, count, fit, format_number, join_names, width_of, wrap_to_rows
 
@@ -36,7 +36,8 @@ def _rows_around(
 ) -> tuple[int, list[Row]]:
     """Return the number of entries hidden below, and the rows centred on entry `selected`."""
     zero_us = view.lab.at_us if view.lab is not None else 0
-    entry = _entry(groups[selected], zero_us, width)
+    node_width = max(6, server_name_width(view))
+    entry = _entry(groups[selected], zero_us, width, node_width)
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []
     after: list[Row] = []
@@ -44,11 +45,11 @@ def _rows_around(
     high = selected + 1
     while len(before) + len(middle) + len(after) < available and (low > 0 or high < len(groups)):
         if high < len(groups) and (len(after) < len(before) or low == 0):
-            after += _entry(groups[high], zero_us, width)
+            after += _entry(groups[high], zero_us, width, node_width)
             high += 1
         else:
             low -= 1
-            before[:0] = _entry(groups[low], zero_us, width)
+            before[:0] = _entry(groups[low], zero_us, width, node_width)
     overflow = max(0, len(before) + len(middle) + len(after) - available)
     above = min(overflow, len(before))
     return len(groups) - high, [*_truncate_first_entry(before, above), *middle, *after][: max(0, available)]
@@ -71,9 +72,9 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
 
 
-def _entry(group: LineGroup, zero_us: int, width: int) -> list[Row]:
+def _entry(group: LineGroup, zero_us: int, width: int, node_width: int) -> list[Row]:
     style = KIND_STYLES.get(group.kind, "dim")
-    lead = f"{clock(group.first_us, zero_us)} {group.who or '–':<6} "
+    lead = f"{clock(group.first_us, zero_us)} {group.who or '–':<{node_width}} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
     full_text = group.text + group.tail
