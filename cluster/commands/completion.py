@@ -46,7 +46,7 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
     elif verb.verb == "tune":
         offers = _tunable_fields_or_values(words)
     else:
-        offers = _next_words(verb.words, words, roster)
+        offers = _next_words(verb.words, words, roster, dialect)
     if verb.lasts and "for" not in words and stem[-1].isspace():
         offers.append("for")
     lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
@@ -54,12 +54,12 @@ def complete(text: str, roster: Roster, dialect: Dialect = LAB) -> list[str]:
 
 
 def verbs_of(dialect: Dialect) -> tuple[Verb, ...]:
-    """Return the verbs of a built-in lab or of a lab of user-supplied nodes."""
+    """Return the verbs of a built-in lab, of a lab of message nodes or of a lab of servers."""
     if not dialect.is_own:
         return VERBS
     from cluster.commands.verbs import own
 
-    return own.VERBS
+    return own.SERVER_VERBS if dialect.is_servers else own.VERBS
 
 
 def _verbs_starting_with(prefix: str, verbs: tuple[Verb, ...]) -> list[str]:
@@ -85,14 +85,14 @@ def _is_command_or_beginning(line: str, dialect: Dialect) -> bool:
     return True
 
 
-def _next_words(slots: tuple[str, ...], words: list[str], roster: Roster) -> list[str]:
+def _next_words(slots: tuple[str, ...], words: list[str], roster: Roster, dialect: Dialect) -> list[str]:
     if words[-1] in ("for", "within", "every"):
         return ["1s", "3s", "5s", "10s", "30s"]
     offers: list[str] = []
     for slot in slots:
         if slot == "T":
             named = {atom for word in words[1:] for atom in re.split(r"[,|>]", word)}
-            offers += [atom for atom in (*ROLES, *roster.nodes) if atom not in named]
+            offers += [atom for atom in (*ROLES, *dialect.server_names, *roster.nodes) if atom not in named]
         elif slot == "N":
             offers += [
                 node for node in (*roster.nodes, roster.next_node) if node not in roster.voters and node not in words

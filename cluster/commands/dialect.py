@@ -2,7 +2,8 @@
 
 In a lab (`LAB`), targets are nodes and roles. In an incident run (`incident_dialect`), they are the incident's
 processes. Dialects share the syntax and the verbs, except that an incident run also accepts `verbs.RUN_VERBS`, and a
-lab of user-supplied nodes (`OWN_LAB`) counts nodes from n0 and accepts `verbs.own.VERBS`.
+lab of user-supplied nodes (`OWN_LAB`) counts nodes from n0 and accepts `verbs.own.VERBS`. A lab of
+servers (`server_dialect`) also accepts the servers' names as targets, and its verbs are `verbs.own.SERVER_VERBS`.
 """
 
 from __future__ import annotations
@@ -16,10 +17,11 @@ from cluster.commands.normalization import match_name, match_value
 from cluster.commands.settings import validate_setting
 from cluster.commands.targets import ROLES
 from cluster.commands.words import Word, invalid_word
-from cluster.core.types import NODE_ID_PATTERN, NODES_MAX
+from cluster.core.types import NODE_ID_PATTERN, NODES_MAX, NodeId
 
 _SPAN = re.compile(r"n(0|[1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
 _NUMBERED = re.compile(r"(?:n|node)?[ _-]?0*([1-9][0-9]{0,2})\Z")
+_EXAMPLE_NAMES_MAX = 4
 
 
 class Dialect(msgspec.Struct, frozen=True):
@@ -35,7 +37,8 @@ class Dialect(msgspec.Struct, frozen=True):
         is_incident: Whether this is the dialect of an incident run.
         failpoints: The failpoints that `arm` accepts, such as "pay.before_charge@w1".
         editors: The processes that `type` accepts.
-        is_own: Whether this is the dialect of a lab of user-supplied nodes.
+        is_own: Whether this is the dialect of a lab of user-supplied nodes, which includes servers.
+        servers: With a server file, the name of each server and of each group of servers, with its nodes.
     """
 
     target_pattern: re.Pattern[str]
@@ -48,14 +51,26 @@ class Dialect(msgspec.Struct, frozen=True):
     failpoints: tuple[str, ...] = ()
     editors: tuple[str, ...] = ()
     is_own: bool = False
+    servers: tuple[tuple[str, tuple[NodeId, ...]], ...] = ()
+
+    @property
+    def is_servers(self) -> bool:
+        """Whether this is the dialect of a server file."""
+        return bool(self.servers)
+
+    @property
+    def server_names(self) -> tuple[str, ...]:
+        return tuple(name for name, _ in self.servers)
 
     def parse_target(self, text: str) -> tuple[str, ...]:
         """Parse one target, ignoring case, and expand a node range such as `n1-n3`. Return () if it is invalid."""
         name = text.lower()
         if self.target_pattern.match(name):
             return (name,)
+        if nodes := dict(self.servers).get(name):
+            return nodes
         span = None if self.is_incident else _SPAN.match(name)
-        if span is None or (span[1] == "0" and not self.is_own):
+        if span is None or (span[1] == "0" and not self.target_pattern.match("n0")):
             return ()
         first = int(span[1])
         last = int(span[2])
@@ -86,6 +101,20 @@ OWN_LAB = msgspec.structs.replace(
     target_noun_with_examples="a node (n0, n1 …) or a role (leader, followers, rest …)",
     is_own=True,
 )
+
+
+def server_dialect(targets: Mapping[str, tuple[NodeId, ...]]) -> Dialect:
+    """Build the dialect of a server file. `targets` maps each lowercase server or group name to its nodes."""
+    examples = ", ".join(list(targets)[:_EXAMPLE_NAMES_MAX]) + (" …" if len(targets) > _EXAMPLE_NAMES_MAX else "")
+    return msgspec.structs.replace(
+        LAB,
+        target_noun="a server or a role",
+        target_noun_in_list="a server, a role",
+        target_noun_with_examples=f"a server ({examples}) or a role (leader, followers, rest …)",
+        suggested_targets=(*targets, *ROLES),
+        is_own=True,
+        servers=tuple(targets.items()),
+    )
 
 
 def incident_dialect(

@@ -59,7 +59,11 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
     if name in _VERBS_WITH_FREE_TEXT:
         end = first.column - 1 + len(first.text)
         rest = split(" " * end + text[end:], signs=False)
-    if dialect.is_own:
+    if dialect.is_servers:
+        verb = _find_server_verb(name)
+    elif name == "reject":
+        raise UsageError("'reject' is supported only with a server file (faultline own FILE.toml); use 'partition'")
+    elif dialect.is_own:
         verb = _find_own_verb(name, rest)
     else:
         verb = BY_SPELLING.get(name) or (RUN_BY_NAME.get(name) if dialect.is_incident else None)
@@ -89,6 +93,20 @@ def _find_own_verb(name: str, arguments: list[Word]) -> Verb | None:
     if name == BY_SPELLING["delay"].verb and arguments and (own.is_message_id(arguments[0]) or _is_duration(arguments)):
         return own.BY_SPELLING["late"]  # `delay` with a target is the link fault
     return own.BY_SPELLING.get(name)
+
+
+def _find_server_verb(name: str) -> Verb | None:
+    """Look up a verb for the servers of a server file. Raise `UsageError` if it needs another kind of node."""
+    from cluster.commands.verbs import own
+
+    if name in own.SERVER_BY_SPELLING:
+        return own.SERVER_BY_SPELLING[name]
+    if _find_own_verb(name, []) is not None:
+        raise UsageError(
+            f"'{name}' acts on single messages, but servers exchange TCP byte streams; "
+            "use partition, reject, latency or throttle"
+        )
+    return None
 
 
 def _is_duration(arguments: list[Word]) -> bool:
@@ -128,7 +146,7 @@ def _suggested_verb(verb: str, dialect: Dialect) -> str:
     if dialect.is_own and suggested not in ("pause", "resume", "crash", "heal"):
         from cluster.commands.verbs import own
 
-        return did_you_mean(verb, own.BY_SPELLING)
+        return did_you_mean(verb, own.SERVER_BY_SPELLING if dialect.is_servers else own.BY_SPELLING)
     if suggested:
         return f" (did you mean {suggested!r}?)"
     return did_you_mean(verb, (*(known.name for known in VERBS), "kill", *(RUN_BY_NAME if dialect.is_incident else ())))

@@ -13,7 +13,15 @@ from cluster.commands.verbs.keep import Keep
 from cluster.commands.verbs.lab_time import Freeze, Pace, PaceStep, RunTo, Thaw
 from cluster.commands.verbs.machine import Disk, Drift, Skew
 from cluster.commands.verbs.membership import Add, Remove, Replace, Rumour, Transfer
-from cluster.commands.verbs.network import Isolate, Latency, Partition, RandomLinkFault, ShapedPartition, Throttle
+from cluster.commands.verbs.network import (
+    Isolate,
+    Latency,
+    Partition,
+    RandomLinkFault,
+    Reject,
+    ShapedPartition,
+    Throttle,
+)
 from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Every, Expect
@@ -92,6 +100,7 @@ __all__ = [
     "Pause",
     "Put",
     "RandomLinkFault",
+    "Reject",
     "Remove",
     "Replace",
     "Reset",

@@ -257,6 +257,8 @@ def _link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id:
             return LinkFault(source, target, duplicate=chance, lease=fault_id)
         case model.RandomLinkFault(verb="reorder", chance=chance):
             return LinkFault(source, target, reorder=chance, lease=fault_id)
+        case model.Reject():
+            return LinkFault(source, target, cut=True, reject=True, lease=fault_id)
         case model.Throttle(bytes_per_s=rate):
             return LinkFault(source, target, bytes_per_s=rate, lease=fault_id)
     return LinkFault(source, target, cut=True, lease=fault_id)

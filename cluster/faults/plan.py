@@ -109,8 +109,8 @@ def _link_order(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
 
 def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
     """Combine two faults on one link: probabilities are independent, delays add up, the lowest rate limit applies."""
-    # Attribute drops to the most likely cause: a partition first, then the higher loss rate.
-    worse = first if (first.cut, first.loss, first.lease) >= (second.cut, second.loss, second.lease) else second
+    # Attribute drops to the most likely cause: `reject` first, then a partition, then the higher loss rate.
+    worse = max(first, second, key=lambda fault: (fault.reject, fault.cut, fault.loss, fault.lease))
     return LinkFault(
         source=first.source,
         target=first.target,

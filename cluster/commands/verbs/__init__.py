@@ -38,8 +38,10 @@ VERBS: tuple[Verb, ...] = (
     *settings.VERBS,
     *scripting.VERBS,
 )
-BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in VERBS}
-BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in VERBS for spelling in verb.spellings}
+# The lookup tables include `reject`, so that its faults can be described. Only a server file's dialect parses it.
+_KNOWN_VERBS = (*VERBS, network.REJECT)
+BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in _KNOWN_VERBS}
+BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in _KNOWN_VERBS for spelling in verb.spellings}
 # Available only in an incident run.
 RUN_VERBS: tuple[Verb, ...] = incident.VERBS
 RUN_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in RUN_VERBS}

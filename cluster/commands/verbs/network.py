@@ -90,6 +90,13 @@ class Partition(BaseCommand, frozen=True, kw_only=True):
         return True
 
 
+class Reject(Partition, frozen=True, kw_only=True):
+    """A partition between servers that resets their connections and refuses new ones, instead of stalling them."""
+
+    def canonical(self) -> str:
+        return f"reject {' | '.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
+
+
 class ShapedPartition(BaseCommand, frozen=True, kw_only=True):
     """A partition with a predefined topology.
 
@@ -253,10 +260,21 @@ def _cut(line: Line) -> Partition | ShapedPartition:
             f"{line.dialect.target_noun_in_list}, 'ring' or 'bridge'",
             (*line.dialect.suggested_targets, *PARTITION_SHAPES),
         )
+    sides, separator = _take_sides(line, ("|", ">"), "'|' (two sides) or '>' (one way)")
+    return Partition(sides=sides, one_way=separator == ">", for_us=line.for_us)
+
+
+def _reject(line: Line) -> Reject:
+    sides, _ = _take_sides(line, ("|",), "'|' (a reset affects both directions)")
+    return Reject(sides=sides, for_us=line.for_us)
+
+
+def _take_sides(line: Line, separators: tuple[str, ...], expected: str) -> tuple[tuple[Targets, ...], str]:
+    """Consume the rest of the line. Return the sides of a partition, and which of `separators` divides them."""
     sides = [take_targets(line)]
-    separator = line.take("'|' (two sides) or '>' (one way)")
-    if separator.text not in ("|", ">"):
-        raise invalid_word(separator, "'|' (two sides) or '>' (one way)")
+    separator = line.take(expected)
+    if separator.text not in separators:
+        raise invalid_word(separator, expected)
     sides.append(take_targets(line))
     while line.words and separator.text == "|":
         next_separator = line.take("'|'")
@@ -266,7 +284,7 @@ def _cut(line: Line) -> Partition | ShapedPartition:
     line.end()
     if len(sides) > _SIDES_MAX:
         raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
-    return Partition(sides=tuple(sides), one_way=separator.text == ">", for_us=line.for_us)
+    return tuple(sides), separator.text
 
 
 def _isolate(line: Line) -> Isolate:
@@ -309,6 +327,19 @@ def _throttle(line: Line) -> Throttle:
         )
     return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
 
+
+# Available only with a server file.
+REJECT = Verb(
+    verb="reject",
+    read=_reject,
+    group="network",
+    lasts=True,
+    usage="reject A B | C D",
+    help="Reset the connections between the sides, and refuse new ones.",
+    undo="accept connections again",
+    example="reject leader | rest",
+    words=("T", "|"),
+)
 
 VERBS = (
     Verb(

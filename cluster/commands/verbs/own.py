@@ -18,6 +18,7 @@ from cluster.commands.roster import Roster, resolve
 from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import VERBS as LAB_VERBS
+from cluster.commands.verbs.network import REJECT
 from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UNDECODABLE
 from cluster.core.types import Micros
@@ -344,6 +345,19 @@ BUILT_IN_ONLY = frozenset(
     )
 )
 
-# Every verb that a lab of user-supplied nodes accepts, except `DUPLICATE`.
+# Every verb that a lab of message nodes accepts, except `DUPLICATE`.
 VERBS = (*(verb for verb in LAB_VERBS if verb.verb not in BUILT_IN_ONLY), *OWN_VERBS)
 BY_SPELLING = {spelling: verb for verb in VERBS for spelling in verb.spellings}
+
+# The verbs that act on single messages, which a server's byte stream does not have.
+MESSAGE_NODES_ONLY = frozenset(
+    ("loss", "dup", "reorder", *(verb.verb for verb in OWN_VERBS if verb.group == "messages"))
+)
+
+# Every verb that a lab of servers accepts.
+SERVER_VERBS = (
+    *(verb for verb in VERBS if verb.group == REJECT.group and verb.verb not in MESSAGE_NODES_ONLY),
+    REJECT,
+    *(verb for verb in VERBS if verb.group != REJECT.group and verb.verb not in MESSAGE_NODES_ONLY),
+)
+SERVER_BY_SPELLING = {spelling: verb for verb in SERVER_VERBS for spelling in verb.spellings}

@@ -55,7 +55,8 @@ PROMISED = [
 
 
 def test_table_has_the_documented_verbs() -> None:
-    assert sorted(BY_NAME) == sorted(PROMISED)
+    assert sorted(verb.verb for verb in VERBS) == sorted(PROMISED)
+    assert BY_NAME.keys() == {*PROMISED, "reject"}
     assert len(VERBS) == len(BY_NAME)
 
 

@@ -1,0 +1,79 @@
+"""The commands of a server file: server names as targets, `reject`, and the verbs that byte streams cannot support."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.commands import Roster, complete, parse
+from cluster.commands.completion import verbs_of
+from cluster.commands.dialect import LAB, OWN_LAB, Dialect, incident_dialect, server_dialect
+from cluster.commands.grammar import UnknownVerb
+from cluster.commands.model import Crash, Latency, Reject
+from cluster.commands.verb import Verb
+from cluster.core.errors import UsageError
+from cluster.faults.leases import LeaseTable
+
+SERVERS = server_dialect({"main-db": ("n1",), "sentinel1": ("n2",), "sentinel2": ("n3",), "sentinel": ("n2", "n3")})
+NODES = ("n1", "n2", "n3")
+ROSTER = Roster(nodes=NODES, voters=NODES, leader="n1")
+
+
+@pytest.mark.parametrize(
+    ("text", "nodes"),
+    [("Main-DB", ("n1",)), ("sentinel", ("n2", "n3")), ("sentinel2, n1", ("n3", "n1")), ("n1-n2", ("n1", "n2"))],
+)
+def test_names_are_targets(text: str, nodes: tuple[str, ...]) -> None:
+    assert parse(f"crash {text}", SERVERS) == Crash(targets=nodes)
+
+
+@pytest.mark.parametrize("verb", verbs_of(SERVERS), ids=lambda verb: verb.verb)
+def test_example_of_every_verb_round_trips(verb: Verb) -> None:
+    command = parse(verb.example, SERVERS)
+    assert parse(command.canonical(), SERVERS) == command
+
+
+def test_delay_is_the_link_fault() -> None:
+    assert isinstance(parse("delay main-db 80ms", SERVERS), Latency)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("loss n1 5%", "duplicate n1 5%", "reorder n1 5%", "every 1s loss n1 5%", "skew n1 +1s"),
+        *("hold x", "break on x", "deliver", "drop", "late 1s", "edit a=1", "send n1 {}", "step"),
+        *("crash n0", "crash n0-n2", "crash sentinel3", "reject n1 > n2", "reject ring", "reject n1"),
+    ],
+)
+def test_unsupported_command_is_explained(text: str) -> None:
+    with pytest.raises(UsageError) as raised:
+        parse(text, SERVERS)
+    assert not isinstance(raised.value, UnknownVerb)
+
+
+@pytest.mark.parametrize("dialect", [LAB, OWN_LAB, incident_dialect(("n1", "n2"), {})])
+def test_reject_needs_a_server_file(dialect: Dialect) -> None:
+    with pytest.raises(UsageError) as raised:
+        parse("reject n1 | n2", dialect)
+    assert not isinstance(raised.value, UnknownVerb)
+    assert complete("rej", ROSTER, dialect) == complete("reject ", ROSTER, dialect) == []
+
+
+def test_completion_offers_reject_and_server_names() -> None:
+    assert complete("rej", ROSTER, SERVERS) == ["reject"]
+    assert complete("reject n1 | ma", ROSTER, SERVERS) == ["reject n1 | majority", "reject n1 | main-db"]
+    assert complete("los", ROSTER, SERVERS) == []
+
+
+def test_reject_overrides_a_partition_until_its_lease_ends() -> None:
+    leases = LeaseTable()
+    command = parse("reject leader | sentinel1 for 3s", SERVERS).resolved(ROSTER)
+    assert command == Reject(sides=(("n1",), ("n2",)), for_us=3_000_000)
+    reject = leases.grant(command, ROSTER, "", "test", 0)
+    leases.grant(parse("isolate n1", SERVERS), ROSTER, "", "test", 0)
+    assert reject.kind == "reject"
+    assert {(link.source, link.target): link.lease for link in leases.plan().links if link.reject} == {
+        ("n1", "n2"): reject.id,
+        ("n2", "n1"): reject.id,
+    }
+    leases.end(reject.id)
+    assert [(link.cut, link.reject) for link in leases.plan().links] == [(True, False)] * 4
