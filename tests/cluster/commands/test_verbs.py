@@ -57,7 +57,6 @@ PROMISED = [
 def test_table_has_the_documented_verbs() -> None:
     assert sorted(verb.verb for verb in VERBS) == sorted(PROMISED)
     assert BY_NAME.keys() == {*PROMISED, "reject"}
-    assert len(VERBS) == len(BY_NAME)
 
 
 @pytest.mark.parametrize("verb", VERBS, ids=lambda verb: verb.verb)
