@@ -11,7 +11,6 @@ import subprocess
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack, asynccontextmanager, closing, contextmanager
 
-from cluster.clock.monotonic import now_us
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.processes import ports
 from cluster.proxy.links import LinkCounters
@@ -69,15 +68,14 @@ def is_silent(connection: socket.socket) -> bool:
 
 
 class Network:
-    """The proxy of the server `TARGET`. `skipped_us` moves the proxy's clock forward."""
+    """The proxy of the server `TARGET`, and the listener behind it."""
 
     def __init__(self, tasks: asyncio.TaskGroup, resources: ExitStack) -> None:
         self._resources = resources
-        self.skipped_us = 0
         self.port, target_port = resources.enter_context(closing(ports.allocate(2))).ports
         self.listener = resources.enter_context(socket.create_server(("127.0.0.1", target_port)))
         self.listener.setblocking(False)
-        self.proxy = ServerProxy(tasks, random.Random(1), lambda: now_us() + self.skipped_us)
+        self.proxy = ServerProxy(tasks, random.Random(1))
         self.proxy.listen(TARGET, self.port, target_port)
 
     def set_faults(self, *faults: LinkFault) -> None:

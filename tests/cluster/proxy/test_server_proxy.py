@@ -266,6 +266,8 @@ async def test_port_in_use_is_an_environment_error() -> None:
 
 @pytest.mark.parametrize("iterations", range(5))
 async def test_close_releases_every_descriptor(iterations: int) -> None:
+    async with running_network() as network:
+        await network.connect("n1")  # uvloop opens a spare descriptor with its first connection
     before = psutil.Process().num_fds()
     async with running_network() as network:
         await network.connect("n1")
