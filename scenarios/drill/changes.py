@@ -27,12 +27,18 @@ def list_changes(
     """
     setting_changes = [record for record in actions if record.action.verb == Verb.MITIGATE]
     changes = [
-        Change(record.at_s, "trainee", f"restarted {record.action.argument}")
+        Change(record.at_s, "trainee", f"restarted {record.action.argument}", actor=record.actor or "")
         for record in actions
         if record.action.verb == Verb.RESTART
     ]
     changes += [
-        Change(record.at_s, "trainee", f"{record.action.argument} ({record.result})", record.delayed_until_s)
+        Change(
+            record.at_s,
+            "trainee",
+            f"{record.action.argument} ({record.result})",
+            record.delayed_until_s,
+            record.actor or "",
+        )
         for record in setting_changes
     ]
     settings = [(batch.began_s, batch.ended_s, batch.settings) for batch in batches]

@@ -24,6 +24,7 @@ from scenarios.drill.score import PART_NAMES, Reason
 
 WEAK_PERCENT = 70  # a part or family whose average is below this share of its points is a weak area
 DEDUCTIONS_LISTED_MAX = 3
+TEAM_RESULT = "several people responded together"
 
 
 class DeductionCount(msgspec.Struct, frozen=True):
@@ -79,7 +80,11 @@ class Comparison(msgspec.Struct, frozen=True):
 
 def exclusion_reason(drill: SavedDrill) -> str:
     """Return why a drill is left out of averages, or "" if it counts."""
-    return drill.score.unscored_reason or describe_comparability(drill)
+    return (
+        drill.score.unscored_reason
+        or describe_comparability(drill)
+        or (TEAM_RESULT if drill.log.is_team_effort else "")
+    )
 
 
 def incident_family(drill: SavedDrill) -> str:

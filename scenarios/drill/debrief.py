@@ -84,7 +84,7 @@ def build_timeline(log: DrillLog, drill: DrillSpec | None = None) -> list[tuple[
     events += [(record.at_s, record.description) for record in log.actions]
     events += [(batch.ended_s, f"batch {batch.number}: {meter.describe_batch(batch)}") for batch in log.batches]
     events += [(release.at_s, describe_release(log, release)) for release in list_releases(log)]
-    events += [(remark.at_s, f"instructor {remark.kind}: {remark.text}") for remark in log.remarks]
+    events += [(remark.at_s, remark.description) for remark in log.remarks]
     return sorted(events, key=lambda event: event[0])
 
 

@@ -26,6 +26,7 @@ from scenarios.drill.effects import Effects, load_effects
 from scenarios.drill.lab.faults import LAB
 from scenarios.drill.plan import LEVELS
 from scenarios.drill.scoring import CURRENT_RULES, MAX_POINTS, PART_NAMES, DrillLog, Score, score_drill
+from scenarios.drill.team import Team
 from scenarios.record_writer import write_atomically
 from scenarios.spec.model import IncidentSpec
 
@@ -69,6 +70,22 @@ class SavedDrill(msgspec.Struct, frozen=True):
     def has_final_score(self) -> bool:
         """Whether the drill reflects the trainee's performance: it was finished and has a valid score."""
         return self.ended and not self.score.unscored_reason
+
+    @property
+    def is_own_practice(self) -> bool:
+        """Whether the drill counts toward the user's practice schedule. In a shared drill, other people responded."""
+        return self.has_final_score and not self.log.responders
+
+    @property
+    def responder_label(self) -> str:
+        """Who responded: the trainee's name, `Ann + Bob` for a team, or "" if no name was given.
+
+        A name that was given to a whole team comes first: `Blue (Ann + Bob)`.
+        """
+        responders = " + ".join(self.log.responders)
+        return (
+            f"{self.trainee} ({responders})" if self.trainee and self.log.is_team_effort else responders or self.trainee
+        )
 
     @property
     def succeeded(self) -> bool:
@@ -179,6 +196,10 @@ def validate(drill: SavedDrill) -> str:
         return f"log.rules is {drill.log.rules}: expected a version from 1 to {CURRENT_RULES}"
     if drill.spec is not None and sum(diagnosis.right for diagnosis in drill.spec.drill.diagnoses) != 1:
         return "spec.drill.diagnosis: expected exactly one right diagnosis"
+    try:
+        Team(drill.log.members)
+    except UsageError as error:
+        return f"log.team: {error}"
     return _invalid_score_field(drill.score, len(drill.log.actions))
 
 
@@ -283,7 +304,7 @@ def due_times_by_slug(drills: Sequence[SavedDrill]) -> dict[str, float]:
     """Return the due time of each practised incident, by slug."""
     by_slug: dict[str, list[SavedDrill]] = {}
     for drill in drills:
-        if drill.has_final_score:
+        if drill.is_own_practice:
             by_slug.setdefault(drill.log.plan.slug, []).append(drill)
     return {slug: next_due_s(past_drills) for slug, past_drills in by_slug.items()}
 
@@ -291,7 +312,7 @@ def due_times_by_slug(drills: Sequence[SavedDrill]) -> dict[str, float]:
 def list_due_drills(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
     """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
     families = {spec.slug: spec.scenario.family for spec in specs}
-    last = {drill.log.plan.slug: drill for drill in drills if drill.has_final_score}
+    last = {drill.log.plan.slug: drill for drill in drills if drill.is_own_practice}
     found: dict[str, SavedDrill] = {}
     for slug, at_s in sorted(due_times_by_slug(drills).items(), key=lambda item: item[1]):
         if at_s <= now_s:
@@ -307,7 +328,7 @@ def next_due_incident(
     Due and unpractised incidents come first. Among them, prefer a different family from the last drill, and then the
     most overdue.
     """
-    drills = [drill for drill in drills if drill.has_final_score]
+    drills = [drill for drill in drills if drill.is_own_practice]
     by_slug = {spec.slug: [drill for drill in drills if drill.log.plan.slug == spec.slug] for spec in specs}
     families = {spec.slug: spec.scenario.family for spec in specs}
     last_family = families.get(drills[-1].log.plan.slug, "") if drills else ""

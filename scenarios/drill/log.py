@@ -137,6 +137,12 @@ class Remark(msgspec.Struct, frozen=True):
     text: str
     actor: str | UnsetType = UNSET
 
+    @property
+    def description(self) -> str:
+        """Describe the remark for a timeline: `instructor hint: check w1`, after any `[actor]`."""
+        text = f"instructor {self.kind}: {self.text}"
+        return f"[{self.actor}] {text}" if self.actor else text
+
 
 class Pause(msgspec.Struct, frozen=True):
     """A period during which an instructor held the drill, in seconds since the drill started."""
@@ -200,6 +206,16 @@ class DrillLog(msgspec.Struct, frozen=True):
     def members(self) -> tuple[Member, ...]:
         """The participants of a team drill; empty in a solo drill."""
         return self.team or ()
+
+    @property
+    def responders(self) -> tuple[str, ...]:
+        """The names of a team's commander and other responders; empty in a solo drill."""
+        return tuple(member.name for member in self.members if member.is_responder)
+
+    @property
+    def is_team_effort(self) -> bool:
+        """Whether several people responded, so that the score is not the result of any one of them."""
+        return len(self.responders) > 1
 
     @property
     def valid_affected(self) -> list[BatchResult]:

@@ -142,17 +142,19 @@ class Change(msgspec.Struct, frozen=True):
     Attributes:
         at_s: When it was made, in seconds since the drill started.
         delayed_until_s: When it took effect, if that was later; otherwise 0.
+        actor: The responder who made it, in a team drill.
     """
 
     at_s: float
     author: Literal["trainee", "release"]
     text: str
     delayed_until_s: float = 0.0
+    actor: str = ""
 
     @property
     def author_label(self) -> str:
         """Name the author for display."""
-        return "you" if self.author == "trainee" else "release"
+        return (self.actor or "you") if self.author == "trainee" else "release"
 
     @property
     def effective_s(self) -> float:

@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 
 class Result(msgspec.Struct, frozen=True):
-    """A drill and the person who ran it: the name saved in the drill, or else the name of its file."""
+    """A drill and the person or team that ran it: the names saved in the drill, or else the name of its file."""
 
     person: str
     drill: SavedDrill
@@ -105,14 +105,14 @@ def _read_file(path: str, default_person: str) -> Iterator[Result]:
     if envelope.drills is None:
         _check_version(envelope.format, name)
         drill = _require_valid(_decode_document(text, SavedDrill, name), name)
-        yield Result(drill.trainee or default_person, drill)
+        yield Result(drill.responder_label or default_person, drill)
         return
     names = dict(enumerate(envelope.names))
     for index, item in enumerate(envelope.drills):
         location = f"{name}: drills[{index}]"
         _check_version(_decode_item(item, _Envelope, location).format, location)
         drill = _require_valid(_decode_item(item, SavedDrill, location), location)
-        yield Result(drill.trainee or names.get(index) or default_person, drill)
+        yield Result(drill.responder_label or names.get(index) or default_person, drill)
 
 
 def _decode_document(text: str, kind: type[T], name: str) -> T:

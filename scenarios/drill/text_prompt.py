@@ -18,6 +18,7 @@ from scenarios.drill.log_archive import archive_logs
 from scenarios.drill.overview import SEVERITIES, describe_service
 from scenarios.drill.plan import Plan
 from scenarios.drill.session import DrillSession
+from scenarios.drill.team import Member
 from scenarios.drill.trends import BatchState, ObservedBatch
 from scenarios.spec.model import IncidentSpec
 
@@ -31,9 +32,13 @@ _NEXT_STEPS: dict[str, tuple[Verb, str]] = {
 
 
 class TextPrompt:
-    """Executes typed lines. Create it before the session runs, so that it can keep each batch's log for searches."""
+    """Executes typed lines. Create it before the session runs, so that it can keep each batch's log for searches.
 
-    def __init__(self, session: DrillSession, spec: IncidentSpec, plan: Plan) -> None:
+    In a team drill, the prompt acts as `member` and has only the permissions of that member's role.
+    """
+
+    def __init__(self, session: DrillSession, spec: IncidentSpec, plan: Plan, member: Member | None = None) -> None:
+        self._member = member
         self._session = session
         self._spec = spec
         self._plan = plan
@@ -77,12 +82,14 @@ class TextPrompt:
         """Perform an action. The session announces it, so the output is at most a suggestion for the next step."""
         session = self._session
         action = parse_action(line, self._spec, self._plan.choices)
-        result = session.perform(action)
+        result = session.perform(action) if self._member is None else session.perform_as(self._member, action)
         if action.verb == Verb.STATUS:
             return [f"  {result}"]
         if action.verb == Verb.DIAGNOSE and not session.detail:
             return self._detail_question()
         next_verb, suggestion = _NEXT_STEPS.get(action.verb, (action.verb, ""))
+        if self._member is not None and not self._member.may_perform(next_verb):
+            return []
         return [] if any(record.action.verb == next_verb for record in session.actions) else [f"  {suggestion}"]
 
     def _detail_question(self) -> list[str]:

@@ -31,6 +31,8 @@ from scenarios.drill.effects import load_effects
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.log import current_pins, last_diagnosis
+from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.results import find_spec, spec_for_reports
 from scenarios.spec.model import IncidentSpec
 from tui.cli.exits import GOOD, print_error
@@ -85,7 +87,9 @@ def _incident_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str
     log = drill.log
     times = drill.score.times
     if drill.trainee:
-        yield "trainee", drill.trainee
+        yield "team" if log.is_team_effort else "trainee", drill.trainee
+    for participant in list_participants(log):
+        yield participant.role.value, f"{participant.name}: {participant.activity}"
     yield "drill", f"level {log.plan.level}, seed {log.plan.seed}, scoring rules {log.rules}"
     yield "batches", " ".join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches) or "none"
     if all(part.reason != describe_impact(log, drill.score, spec.drill) for part in explain_parts(drill, spec)):
@@ -99,7 +103,8 @@ def _incident_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str
 
 def _diagnosis_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, str]]:
     score = drill.score
-    yield "diagnosis", f"{score.diagnosis or 'none'}{' ✓' if score.is_diagnosis_correct else ''}"
+    mark = " ✓" if score.is_diagnosis_correct else ""
+    yield "diagnosis", f"{score.diagnosis or 'none'}{mark}{format_actor(last_diagnosis(drill.log.actions))}"
     if not score.is_diagnosis_correct:
         if reason := explain_wrong_diagnosis(spec, score.diagnosis_id):
             yield "ruled out", f"that cause has a different symptom: {reason}" if spec.slug == LAB else reason
@@ -111,8 +116,12 @@ def _diagnosis_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[st
         yield "detail", f"{score.detail or 'none'} ({drill.log.rubric.detail_question} Accepted: {accepted})"
     if not score.pins:
         yield "evidence", describe_evidence(drill.log)
+    pins = current_pins(drill.log.actions)
     for pin in score.pins[:_PINS_SHOWN_MAX]:
-        yield "pinned", f"{'✓' if pin.relevant else '✖'} {pin.target} {pin.text}".rstrip()
+        yield (
+            "pinned",
+            f"{'✓' if pin.relevant else '✖'} {pin.target} {pin.text}".rstrip() + format_actor(pins.get(pin.target)),
+        )
     if len(score.pins) > _PINS_SHOWN_MAX:
         yield "pinned", f"{len(score.pins) - _PINS_SHOWN_MAX} more"
 
@@ -121,9 +130,9 @@ def _change_lines(drill: SavedDrill, spec: IncidentSpec) -> Iterator[tuple[str, 
     meter = ImpactMeter.for_drill(drill.log, spec.drill)
     for group in group_changes(drill.log):
         changes = [
-            f"{record.action.argument} [{assessment}]"
+            f"{record.action.argument}{format_actor(record)} [{assessment}]"
             if (assessment := assess_change(drill, record))
-            else record.action.argument
+            else f"{record.action.argument}{format_actor(record)}"
             for record in group.records
         ]
         yield "changed", f"{', '.join(changes)}: {group.describe(meter)}"
@@ -138,7 +147,10 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     for change in measure_effects(drill.log):
         rating, served_note = rate_setting(effects, *change.settings)
         changed.append({**change._asdict(), "does": rating.json_value if rating else "", "why": served_note})
-    return {**asdict(drill), "changed": changed, "cure": effects.minimal_fix if effects is not None else ()}
+    report = {**asdict(drill), "changed": changed, "cure": effects.minimal_fix if effects is not None else ()}
+    if drill.log.members:
+        report["participants"] = list_participants(drill.log)
+    return report
 
 
 def with_effects(drill: SavedDrill) -> SavedDrill:

@@ -35,9 +35,12 @@ UNNAMED = "me"  # stands for the trainee in the user's own drills that have no n
     "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
 )
 @click.option("--postmortem", is_flag=True, help="Print the post-mortem of the latest drill, in Markdown.")
+@click.option("--timeline", is_flag=True, help="Print the full timeline of the latest drill, in Markdown.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print the comparison as CSV: a row per drill, person and team.")
 @JSON_OPTION
-def command(files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, as_csv: bool, as_json: bool) -> int:
+def command(
+    files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, timeline: bool, as_csv: bool, as_json: bool
+) -> int:
     """List past drills and their scores, or compare people's results.
 
     Without FILE, list your own drills and when each incident is next due for practice. With FILEs, compare scores and
@@ -48,16 +51,17 @@ def command(files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, 
     from scenarios.drill.results import read_results
     from tui.cli.drill_comparison import format_comparison
 
-    if postmortem + due + rescore + as_csv > 1:
-        raise UsageError("choose only one of --due, --score, --postmortem and --csv")
-    if as_json and (postmortem or as_csv):
-        raise UsageError(f"--json cannot be combined with {'--csv' if as_csv else '--postmortem'}; omit one of them")
+    if postmortem + timeline + due + rescore + as_csv > 1:
+        raise UsageError("choose only one of --due, --score, --postmortem, --timeline and --csv")
+    for option, is_given in {"--postmortem": postmortem, "--timeline": timeline, "--csv": as_csv}.items():
+        if as_json and is_given:
+            raise UsageError(f"--json cannot be combined with {option}; omit one of them")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
     found = read_results(files) if files else _own_results()
     drills = [result.drill for result in found.results]
-    if postmortem:
-        _print_postmortem(drills)
+    if postmortem or timeline:
+        _print_document(drills, timeline=timeline)
     elif rescore:
         _rescore(found, as_json=as_json)
     elif as_csv:
@@ -80,7 +84,7 @@ def _own_results() -> ResultSet:
     own, errors = load_all(drills_home())
     for error in errors:
         print_error(error, USAGE)
-    return ResultSet(tuple(Result(drill.trainee, drill) for drill in own))
+    return ResultSet(tuple(Result(drill.responder_label, drill) for drill in own))
 
 
 def _export(results: Sequence[Result]) -> dict[str, object]:
@@ -91,15 +95,18 @@ def _export(results: Sequence[Result]) -> dict[str, object]:
     return {"drills": [result.drill for result in results], "names": [result.person for result in results]}
 
 
-def _print_postmortem(drills: Sequence[SavedDrill]) -> None:
-    from scenarios.drill.postmortem import render_postmortem
+def _print_document(drills: Sequence[SavedDrill], *, timeline: bool) -> None:
+    """Print the post-mortem or the timeline of the newest drill."""
+    from scenarios.drill.postmortem import render_postmortem, render_timeline
     from scenarios.drill.results import spec_for_reports
     from tui.cli.drill_report import with_effects
 
     if not drills:
-        raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
+        document = "timeline" if timeline else "post-mortem"
+        raise UsageError(f"no saved drill to write a {document} for; start one with `faultline drill`")
     newest = max(drills, key=lambda drill: drill.at_s)
-    print(render_postmortem(with_effects(newest), spec_for_reports(newest)), end="")
+    render = render_timeline if timeline else render_postmortem
+    print(render(with_effects(newest), spec_for_reports(newest)), end="")
 
 
 def _print_csv(found: ResultSet) -> None:
@@ -237,14 +244,12 @@ def _format_points(drill: SavedDrill, newest_rules: int) -> str:
 
 def _describe_incomparability(drill: SavedDrill, newest_rules: int) -> str:
     """Return why a finished drill's score is not comparable with the other listed scores, or "" if it is."""
-    from scenarios.drill.debrief import describe_comparability
+    from scenarios.drill.comparison import exclusion_reason
 
     if not drill.has_final_score:
         return ""
     is_older = drill.log.rules != newest_rules
-    return describe_comparability(drill) or (
-        f"scored under earlier rules (version {drill.log.rules})" if is_older else ""
-    )
+    return exclusion_reason(drill) or (f"scored under earlier rules (version {drill.log.rules})" if is_older else "")
 
 
 def _newest_rules(drills: Iterable[SavedDrill]) -> int:

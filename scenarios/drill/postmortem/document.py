@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 
 from cluster.text.escaping import escape_markdown, markdown_code
 from scenarios.drill.actions import Verb
@@ -23,6 +24,7 @@ from scenarios.drill.debrief import (
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact_units import ImpactMeter, format_count, format_duration
 from scenarios.drill.log import ActionRecord, current_pins, last_action, last_diagnosis
+from scenarios.drill.participants import format_actor, list_participants
 from scenarios.drill.postmortem.action_items import list_follow_ups, list_untracked_remedies
 from scenarios.drill.postmortem.facts import IncidentFacts, as_sentence, capitalize, format_batches
 from scenarios.drill.postmortem.timeline import describe_alert, describe_change, list_events
@@ -38,6 +40,7 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
     facts = IncidentFacts(drill, spec)
     sections: dict[str, Section] = {
         "Summary": _summary,
+        "Participants": _participants,
         "Impact": _impact,
         "Trigger": _trigger,
         "Root cause": _root_cause,
@@ -51,8 +54,18 @@ def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
         "Drill score": _score,
     }
     if not drill.log.valid_affected:  # nothing was observed that the other sections could describe
-        sections = {"Summary": _summary, "Timeline": _timeline}
-    blocks = [f"# Post-mortem: {escape_markdown(spec.scenario.title)}", _header(facts)]
+        sections = {"Summary": _summary, "Participants": _participants, "Timeline": _timeline}
+    return _render("Post-mortem", facts, sections)
+
+
+def render_timeline(drill: SavedDrill, spec: IncidentSpec) -> str:
+    """Render the timeline of a drill as a Markdown document. Unlike the post-mortem's, it lists every action."""
+    sections: dict[str, Section] = {"Participants": _participants, "Events": partial(_timeline, complete=True)}
+    return _render("Timeline", IncidentFacts(drill, spec), sections)
+
+
+def _render(kind: str, facts: IncidentFacts, sections: Mapping[str, Section]) -> str:
+    blocks = [f"# {kind}: {escape_markdown(facts.spec.scenario.title)}", _header(facts)]
     for title, section in sections.items():
         if content := list(section(facts)):
             blocks += [f"## {title}", *content]
@@ -79,7 +92,7 @@ def _header(facts: IncidentFacts) -> str:
         "Date": time.strftime("%Y-%m-%d %H:%M %Z", time.localtime(facts.drill.at_s)),
         "Service": service.name if service is not None else "",
         "Severity": _severity(facts),
-        "Responder": facts.drill.trainee or "not named",
+        capitalize(facts.responder): facts.drill.responder_label or "not named",
         "Status": _status(facts),
         "Drill": f"{plan.slug}, level {plan.level}, seed {plan.seed}",
     }
@@ -90,10 +103,10 @@ def _severity(facts: IncidentFacts) -> str:
     rated = f"SEV{facts.spec.drill.severity}"
     declared = last_action(facts.log.actions, Verb.SEVERITY)
     if declared is None:
-        return rated if facts.log.rules == 1 else f"{rated} (the responder declared no severity)"
+        return rated if facts.log.rules == 1 else f"{rated} (the {facts.responder} declared no severity)"
     if f"SEV{declared.action.argument}" == rated:
         return rated
-    return f"{rated} (the responder declared SEV{declared.action.argument})"
+    return f"{rated} (the {facts.responder} declared SEV{declared.action.argument})"
 
 
 def _status(facts: IncidentFacts) -> str:
@@ -124,8 +137,15 @@ def _summary(facts: IncidentFacts) -> Iterator[str]:
         cause = as_sentence(f"Root cause: {facts.log.plan.root_cause}")
         yield escape_markdown(" ".join([_summarize_impact(facts), cause, _summarize_outcome(facts)]).strip())
     if note := last_note(facts.log):
-        yield "Responder's summary:"
+        yield escape_markdown(
+            f"{capitalize(facts.responder)}'s summary{format_actor(last_action(facts.log.actions, Verb.NOTE))}:"
+        )
         yield f"> {escape_markdown(note)}"
+
+
+def _participants(facts: IncidentFacts) -> Iterator[str]:
+    if participants := list_participants(facts.log):
+        yield _table(("Name", "Role", "Actions"), ((one.name, one.role_label, one.activity) for one in participants))
 
 
 def _summarize_impact(facts: IncidentFacts) -> str:
@@ -147,9 +167,9 @@ def _summarize_outcome(facts: IncidentFacts) -> str:
             return "The last batch of requests was clean, but one batch does not confirm a recovery."
         return "The service had not recovered when the drill ended."
     if not any(is_change(record) and record.at_s <= facts.mitigated_s for record in facts.log.actions):
-        return "The service recovered without any change by the responder."
+        return f"The service recovered without any change by the {facts.responder}."
     if facts.page_s is None:
-        return "The responder mitigated the incident, although no alert fired."
+        return f"The {facts.responder} mitigated the incident, although no alert fired."
     return f"The incident was mitigated {_relative_to_page(facts, facts.mitigated_s)}."
 
 
@@ -221,22 +241,25 @@ def _trigger(facts: IncidentFacts) -> Iterator[str]:
 def _root_cause(facts: IncidentFacts) -> Iterator[str]:
     score = facts.drill.score
     yield escape_markdown(as_sentence(facts.log.plan.root_cause))
+    diagnosed_by = format_actor(last_diagnosis(facts.log.actions))
     items = []
     if facts.spec.drill.key_evidence:
         items.append(as_sentence(f"Key signal: {facts.spec.drill.key_evidence}"))
     if score.correct_details:
         items.append(_describe_detail(facts))
     if not score.diagnosis:
-        items.append("The responder submitted no diagnosis.")
+        items.append(f"The {facts.responder} submitted no diagnosis.")
     elif score.is_diagnosis_correct:
-        items.append("The responder identified this root cause.")
+        items.append(f"The {facts.responder} identified this root cause{diagnosed_by}.")
     else:
         reason = explain_wrong_diagnosis(facts.spec, score.diagnosis_id)
         label = "That cause has a different symptom" if facts.is_lab else "Why it does not fit"
         ruled_out = f" {as_sentence(f'{label}: {reason}')}" if reason else ""
-        items.append(as_sentence(f"The responder's diagnosis was incorrect: {score.diagnosis}") + ruled_out)
+        items.append(
+            as_sentence(f"The {facts.responder}'s diagnosis{diagnosed_by} was incorrect: {score.diagnosis}") + ruled_out
+        )
     if score.detail and score.is_detail_correct is False:
-        items.append(f"The responder's answer to the detail question, “{score.detail}”, was not accepted.")
+        items.append(f"The {facts.responder}'s answer to the detail question, “{score.detail}”, was not accepted.")
     yield _bullets(map(escape_markdown, items))
 
 
@@ -295,10 +318,14 @@ def _moment(record: ActionRecord | None) -> float | None:
     return None if record is None else record.at_s
 
 
-def _timeline(facts: IncidentFacts) -> Iterator[str]:
+def _timeline(facts: IncidentFacts, *, complete: bool = False) -> Iterator[str]:
     origin = "the start of the drill" if facts.page_s is None else "the first page"
     yield f"Times are minutes and seconds from {origin} (T). Impact is measured per batch of requests."
-    yield _table(("Time", "Event"), ((facts.format_time(at_s), text) for at_s, text in list_events(facts)))
+    events = list_events(facts, complete=complete)
+    if facts.log.members:
+        yield _table(("Time", "Who", "Event"), ((facts.format_time(at_s), actor, text) for at_s, text, actor in events))
+    else:
+        yield _table(("Time", "Event"), ((facts.format_time(at_s), text) for at_s, text, _ in events))
 
 
 def _evidence(facts: IncidentFacts) -> Iterator[str]:
@@ -307,12 +334,12 @@ def _evidence(facts: IncidentFacts) -> Iterator[str]:
     items = []
     for target, record in pins[:_PINS_SHOWN_MAX]:
         text = f": {markdown_code(record.result)}" if record.result else " (whole file)"
-        items.append(
-            f"{markdown_code(target)}{text}{'' if relevant.get(target, True) else ' (not counted as evidence)'}"
-        )
+        pinned_by = f" {escape_markdown(format_actor(record))}" if record.actor else ""
+        caveat = "" if relevant.get(target, True) else " (not counted as evidence)"
+        items.append(f"{markdown_code(target)}{text}{pinned_by}{caveat}")
     if len(pins) > _PINS_SHOWN_MAX:
         items.append(f"{len(pins) - _PINS_SHOWN_MAX} more")
-    yield "Pinned by the responder:" if pins else "The responder pinned no evidence."
+    yield f"Pinned by the {facts.responder}:" if pins else f"The {facts.responder} pinned no evidence."
     if pins:
         yield _bullets(items)
     for batch in [batch for batch in facts.impacted if batch.truth.examples][:1]:
@@ -330,13 +357,20 @@ def _changes(facts: IncidentFacts) -> Iterator[str]:
             effect = group.describe(facts.meter)
             if len(group.records) > 1 and group.after is not None:
                 effect = f"{len(group.records)} changes combined: {effect}"
-            rows.append((record.at_s, describe_change(facts, record), effect, assess_change(facts.drill, record)))
+            rows.append(
+                (
+                    record.at_s,
+                    describe_change(facts, record) + format_actor(record),
+                    effect,
+                    assess_change(facts.drill, record),
+                )
+            )
     for record in facts.log.actions:
         if record.action.verb == Verb.RESTART:
-            change = f"Restarted {record.action.argument}"
+            change = f"Restarted {record.action.argument}{format_actor(record)}"
             rows.append((record.at_s, change, "not measured separately", assess_change(facts.drill, record)))
     if not rows:
-        yield "The responder changed nothing."
+        yield f"The {facts.responder} changed nothing."
         return
     yield _table(
         ("Time", "Change", "Observed effect", "Assessment"),
@@ -373,6 +407,8 @@ def _score(facts: IncidentFacts) -> Iterator[str]:
         return
     caveat = describe_comparability(facts.drill)
     total = f"{score.total} of 100 under scoring rules {facts.log.rules}."
+    if facts.log.is_team_effort:
+        total += " The score is for the whole team."
     yield escape_markdown(f"{total} {as_sentence(f'Not comparable with other scores: {caveat}')}" if caveat else total)
     rows = [
         (capitalize(part.name), f"{part.points:g} of {part.maximum}", part.reason)

@@ -37,6 +37,7 @@ class IncidentFacts:
         impacted: The batches with customer impact.
         unmeasured: The batches of the incident that have no valid result.
         page_s: When the first alert fired, if one did.
+        responder: How a sentence refers to those who responded: "responder" or "team".
         recovery_batches: The final run of clean batches, if it is long enough to count as recovery.
     """
 
@@ -45,6 +46,7 @@ class IncidentFacts:
         self.spec = spec
         self.log = log = drill.log
         self.is_lab = log.plan.slug == LAB
+        self.responder = "team" if log.is_team_effort else "responder"
         self.meter = ImpactMeter.for_drill(log, spec.drill)
         self.impacted = impacted_batches(log)
         self.unmeasured = [batch for batch in log.batches if batch.affected and batch.invalid]

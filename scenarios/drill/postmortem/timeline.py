@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import groupby
+from typing import NamedTuple
 
 from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import describe_release, list_pages, list_releases
@@ -15,7 +16,7 @@ from scenarios.drill.impact_units import format_count, format_duration
 from scenarios.drill.log import RECOVERY_BATCHES, ActionRecord, BatchResult
 from scenarios.drill.postmortem.facts import IncidentFacts, capitalize, format_batches
 
-Event = tuple[float, str]  # seconds since the drill started, and what happened
+_Entry = tuple[float, str]  # seconds since the drill started, and what happened
 
 _ACTION_TEXTS: dict[str, str] = {
     Verb.ACKNOWLEDGE: "Page acknowledged",
@@ -25,48 +26,63 @@ _ACTION_TEXTS: dict[str, str] = {
     Verb.RESTART: "Restarted {}",
     Verb.HINT: "Hint requested",
 }
+# The actions that a post-mortem describes in sections of their own.
+_SECONDARY_ACTION_TEXTS: dict[str, str] = {
+    Verb.PIN: "Pinned {}",
+    Verb.UNPIN: "Unpinned {}",
+    Verb.NOTE: "Summary: “{}”",
+}
 _REMARK_TEXTS = {"inject": "Instructor injected a fault", "hint": "Instructor's hint", "note": "Instructor's note"}
 
 
-def list_events(facts: IncidentFacts) -> list[Event]:
-    """Return the events in time order. Pins and the responder's summary are left to their own sections."""
+class Event(NamedTuple):
+    """A row of the timeline. `at_s` counts from the start of the drill, and `actor` is a team member's name."""
+
+    at_s: float
+    text: str
+    actor: str = ""
+
+
+def list_events(facts: IncidentFacts, *, complete: bool = False) -> list[Event]:
+    """Return the events in time order. Pins and the responder's summary are included only with `complete`."""
     log = facts.log
-    events = [*_release_events(facts), *_batch_events(facts), *_fault_events(facts)]
-    events += [(alert.at_s, describe_alert(alert.name, alert.message)) for alert in list_pages(log)]
-    events += [event for record in log.actions for event in _action_events(facts, record)]
+    events = [Event(*entry) for entry in (*_release_events(facts), *_batch_events(facts), *_fault_events(facts))]
+    events += [Event(alert.at_s, describe_alert(alert.name, alert.message)) for alert in list_pages(log)]
+    events += [event for record in log.actions for event in _action_events(facts, record, complete=complete)]
     events += [
-        (remark.at_s, f"{_REMARK_TEXTS.get(remark.kind, 'Instructor')}: {remark.text}") for remark in log.remarks
+        Event(remark.at_s, f"{_REMARK_TEXTS.get(remark.kind, 'Instructor')}: {remark.text}", remark.actor or "")
+        for remark in log.remarks
     ]
     events += [
-        (pause.began_s, f"Instructor paused the drill for {format_duration(pause.ended_s - pause.began_s)}")
+        Event(pause.began_s, f"Instructor paused the drill for {format_duration(pause.ended_s - pause.began_s)}")
         for pause in log.pauses
     ]
     if facts.impacted and facts.confirmed_s is not None:
-        events.append((facts.confirmed_s, f"Recovery confirmed by {RECOVERY_BATCHES} consecutive clean batches"))
+        events.append(Event(facts.confirmed_s, f"Recovery confirmed by {RECOVERY_BATCHES} consecutive clean batches"))
     if not facts.drill.ended:
-        events.append((log.duration_s, "Last event recorded before the drill was interrupted"))
+        events.append(Event(log.duration_s, "Last event recorded before the drill was interrupted"))
     elif facts.impacted and facts.confirmed_s is None:
-        events.append((log.duration_s, "Drill ended without a confirmed recovery"))
-    return sorted(events, key=lambda event: event[0])
+        events.append(Event(log.duration_s, "Drill ended without a confirmed recovery"))
+    return sorted(events, key=lambda event: event.at_s)
 
 
 def describe_alert(name: str, message: str) -> str:
     return f"Alert {name} fired{f': {message}' if message else ''}"
 
 
-def _release_events(facts: IncidentFacts) -> Iterator[Event]:
+def _release_events(facts: IncidentFacts) -> Iterator[_Entry]:
     for release in list_releases(facts.log):
         yield release.at_s, capitalize(describe_release(facts.log, release))
 
 
-def _fault_events(facts: IncidentFacts) -> Iterator[Event]:
+def _fault_events(facts: IncidentFacts) -> Iterator[_Entry]:
     """Yield the faults of the first batch that had any. The trigger section says whether they recurred."""
     for batch in facts.faulted_batches[:1]:
         for fault in batch.truth.faults:
             yield batch.began_s + fault.after_s, f"Fault: {fault.text}"
 
 
-def _batch_events(facts: IncidentFacts) -> Iterator[Event]:
+def _batch_events(facts: IncidentFacts) -> Iterator[_Entry]:
     """Yield one event for each series of consecutive batches with the same state and no change by the responder."""
     changes_s = [record.effective_s for record in facts.log.actions if record.action.verb == Verb.MITIGATE]
 
@@ -91,29 +107,38 @@ def _describe_run(facts: IncidentFacts, batches: Sequence[BatchResult]) -> str:
     return "no impact" if first.clean else facts.meter.describe(batches)
 
 
-def _action_events(facts: IncidentFacts, record: ActionRecord) -> Iterator[Event]:
+def _action_events(facts: IncidentFacts, record: ActionRecord, *, complete: bool) -> Iterator[Event]:
+    if text := _describe_action(facts, record, complete=complete):
+        yield Event(record.at_s, text, record.actor or "")
+    if record.action.verb == Verb.MITIGATE and record.delayed_until_s:
+        yield Event(record.delayed_until_s, capitalize(record.result))
+
+
+def _describe_action(facts: IncidentFacts, record: ActionRecord, *, complete: bool) -> str:
+    """Describe an action, or return "" if the timeline omits it."""
     verb = record.action.verb
     argument = record.action.argument
     if verb == Verb.MITIGATE:
-        yield from _change_events(facts, record)
-    elif verb == Verb.DIAGNOSE:
-        yield record.at_s, f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
-    elif verb == Verb.RESOLVE and facts.is_resolve_accepted(record):
-        is_pending = facts.confirmed_s is None or record.at_s < max(facts.confirmed_s, facts.accepted_s(record))
-        yield record.at_s, "Marked as resolved, pending confirmation" if is_pending else "Incident resolved"
-    elif verb == Verb.RESOLVE:
-        yield record.at_s, "Attempt to resolve rejected: recovery had not been observed"
-    elif verb in _ACTION_TEXTS and (verb != Verb.ACKNOWLEDGE or record is facts.first_action(Verb.ACKNOWLEDGE)):
-        yield record.at_s, _ACTION_TEXTS[verb].format(argument)
+        label = describe_change(facts, record)
+        has_result = record.result and not record.delayed_until_s and not facts.is_lab
+        return f"{label} ({record.result})" if has_result else label
+    if verb == Verb.DIAGNOSE:
+        return f"Diagnosis ({'correct' if facts.log.is_correct(record) else 'incorrect'}): {argument}"
+    if verb == Verb.RESOLVE:
+        return _describe_resolve(facts, record)
+    if verb in _SECONDARY_ACTION_TEXTS:
+        line = f": {record.result}" if record.result else ""
+        return _SECONDARY_ACTION_TEXTS[verb].format(argument) + line if complete else ""
+    if verb == Verb.ACKNOWLEDGE and not complete and record is not facts.first_action(Verb.ACKNOWLEDGE):
+        return ""
+    return _ACTION_TEXTS.get(verb, "").format(argument)
 
 
-def _change_events(facts: IncidentFacts, record: ActionRecord) -> Iterator[Event]:
-    label = describe_change(facts, record)
-    if record.delayed_until_s:
-        yield record.at_s, label
-        yield record.delayed_until_s, capitalize(record.result)
-    else:
-        yield record.at_s, f"{label} ({record.result})" if record.result and not facts.is_lab else label
+def _describe_resolve(facts: IncidentFacts, request: ActionRecord) -> str:
+    if not facts.is_resolve_accepted(request):
+        return "Attempt to resolve rejected: recovery had not been observed"
+    is_pending = facts.confirmed_s is None or request.at_s < max(facts.confirmed_s, facts.accepted_s(request))
+    return "Marked as resolved, pending confirmation" if is_pending else "Incident resolved"
 
 
 def describe_change(facts: IncidentFacts, record: ActionRecord) -> str:

@@ -1,0 +1,67 @@
+"""Describes who took part in a team drill and what each participant did, for reports and post-mortems."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+
+from scenarios.drill.actions import Verb, command_name
+from scenarios.drill.impact_units import format_count
+from scenarios.drill.log import ActionRecord, DrillLog
+from scenarios.drill.team import Role
+
+# The singular and plural noun for each command, in the order of a typical response.
+_RESPONDER_NOUNS = {
+    command_name(Verb.ACKNOWLEDGE): ("acknowledgment", "acknowledgments"),
+    command_name(Verb.SEVERITY): ("severity declaration", "severity declarations"),
+    command_name(Verb.UPDATE): ("status update", "status updates"),
+    command_name(Verb.PIN): ("pin", "pins"),
+    command_name(Verb.UNPIN): ("pin removal", "pin removals"),
+    command_name(Verb.HINT): ("hint request", "hint requests"),
+    command_name(Verb.DIAGNOSE): ("diagnosis", "diagnoses"),
+    command_name(Verb.DETAIL): ("detail answer", "detail answers"),
+    command_name(Verb.MITIGATE): ("change", "changes"),
+    command_name(Verb.RESTART): ("restart", "restarts"),
+    command_name(Verb.NOTE): ("summary", "summaries"),
+    command_name(Verb.RESOLVE): ("request to resolve", "requests to resolve"),
+}
+_INSTRUCTOR_NOUNS = {
+    "hint": ("hint", "hints"),
+    "note": ("note", "notes"),
+    "inject": ("injected fault", "injected faults"),
+}
+
+
+class Participant(msgspec.Struct, frozen=True):
+    """A team member and how often they used each command, such as `{"ack": 1, "pin": 2}`."""
+
+    name: str
+    role: Role
+    commands: dict[str, int]
+
+    @property
+    def role_label(self) -> str:
+        return "incident commander" if self.role == Role.COMMANDER else self.role.value
+
+    @property
+    def activity(self) -> str:
+        """The commands as a phrase, such as `1 acknowledgment, 2 pins`."""
+        nouns = _INSTRUCTOR_NOUNS if self.role == Role.INSTRUCTOR else _RESPONDER_NOUNS
+        counts = [format_count(self.commands[name], *noun) for name, noun in nouns.items() if name in self.commands]
+        return ", ".join(counts) or "no actions"
+
+
+def list_participants(log: DrillLog) -> list[Participant]:
+    """Return the members of a drill's team, ordered by role. A solo drill has none."""
+    commands = [(record.actor, command_name(record.action.verb)) for record in log.actions]
+    commands += [(remark.actor, remark.kind) for remark in log.remarks]
+    return [
+        Participant(member.name, member.role, dict(Counter(name for actor, name in commands if actor == member.name)))
+        for member in sorted(log.members, key=lambda member: [*Role].index(member.role))
+    ]
+
+
+def format_actor(record: ActionRecord | None) -> str:
+    """Return the suffix that names the responder who performed an action, such as ` (by Ann)`; "" in a solo drill."""
+    return f" (by {record.actor})" if record is not None and record.actor else ""
