@@ -1,7 +1,7 @@
 """Checks a grow-only set, which is also the model of the broadcast workload. It follows Jepsen's `set-full` checker.
 
-An element is *known* once its add is acknowledged or a read returns it. A *final read* is a read at the end of the
-history that must show the converged state (see `final_reads`). The anomalies are:
+An element is *known* once its add is acknowledged or a read returns it, unless no client ever tried to add it. A *final
+read* is a read at the end of the history that must show the converged state (see `final_reads`). The anomalies are:
 - `lost`: a final read lacks an element that was known when the read began.
 - `never-added`: a read returns an element before any client tried to add it.
 - `aborted-read`: a read returns an element although every attempt to add it failed.
@@ -34,7 +34,8 @@ def check_set(operations: Sequence[Operation]) -> Result:
     first_reads = _find_first_reads(successful_reads, log)
     _check_origins(first_reads, adds, log)
 
-    known = dict(first_reads)
+    attempted = {identify(add.value) for add in adds}
+    known = {element: read for element, read in first_reads.items() if element in attempted}
     for add in adds:
         element = identify(add.value)
         if add.outcome == "ok" and (element not in known or add.completed_at < known[element].completed_at):

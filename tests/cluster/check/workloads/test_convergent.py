@@ -53,6 +53,7 @@ MAYBE = Call("add", 5, outcome="info")
         ("g-set", "lost", [ADD, read([1]), read([])]),
         ("g-set", "lost", [MAYBE, read([5]), final([])]),
         ("g-set", "never-added", [ADD, final([1, "1"])]),
+        ("g-set", "never-added", [ADD, read([1, 99]), final([1])]),
         ("g-set", "never-added", [read([1]), ADD, final([1])]),
         ("g-set", "aborted-read", [Call("add", 1, outcome="fail"), final([1])]),
         ("g-set", "duplicate", [ADD, final([1, 1])]),
