@@ -133,10 +133,10 @@ def _create_instances(tables: Mapping[str, Table]) -> tuple[Server, ...]:
         template = _parse_server(group, table)
         for index in range(1, count + 1):
             name = group if count == 1 else f"{group}{index}"
-            if _RESERVED_SERVER_NAME.fullmatch(name):
-                raise table.error("", f"the name {name!r} is reserved in commands; rename the server")
-            if any(server.name == name for server in servers):
-                raise table.error("", f"two servers are named {name!r}; rename one")
+            if reserved := _RESERVED_SERVER_NAME.fullmatch(group) or _RESERVED_SERVER_NAME.fullmatch(name):
+                raise table.error("", f"the name {reserved[0]!r} is reserved in commands; rename the server")
+            if any({name, group} & {other.name, other.group} for other in servers if other.group != group):
+                raise table.error("", "another server or instance has the same name; rename one")
             servers.append(replace(template, node=f"n{len(servers) + 1}", name=name, index=index))
     return tuple(
         replace(server, depends_on=tuple(other.node for other in servers if other.group in dependencies[server.group]))
