@@ -8,6 +8,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.plain_text import plain, with_full_stop
 from tui.modes.own.panes.narrator import narrate
+from tui.modes.own.servers.panes.narrator import narrate as narrate_servers
+from tui.modes.own.servers.view import describe_server_state, find_server
 from tui.modes.own.view import find_leader, first_violation, node_state, traffic_of
 from tui.widgets.drawing.spans import count
 
@@ -30,7 +32,7 @@ def identify_state(view: ClusterView) -> Hashable:
 
 def describe_state(view: ClusterView) -> str:
     """Return the dashboard's current narration as plain text."""
-    return plain(with_full_stop(narrate(view).text))
+    return plain(with_full_stop((narrate_servers(view) if view.servers else narrate(view)).text))
 
 
 def describe_status(view: ClusterView) -> list[str]:
@@ -47,6 +49,9 @@ def describe_nodes(view: ClusterView) -> list[str]:
 
 
 def describe_node(view: ClusterView, node: NodeId) -> str:
+    if (server := find_server(view, node)) is not None:
+        address = f", client address {server.client_address}" if server.client_address else ""
+        return f"{server.name} ({node}): {describe_server_state(view, node)}{address}."
     state = node_state(view, node)
     counts = traffic_of(view, node)
     messages = f"{count(counts.sent, 'message')} sent, {counts.received} received, {counts.unread} unread"

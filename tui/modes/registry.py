@@ -31,4 +31,9 @@ def load_own_modes(*extra: Mode[Any]) -> ModeSet:
 
 def load_modes_for(view: ClusterView, *extra: Mode[Any]) -> ModeSet:
     """Return the modes for the kind of lab that `view` shows, and `extra`."""
+    if view.servers:
+        from tui.modes.own.servers.mode import ServersMode
+
+        # Servers have no message timeline.
+        return ModeSet((ServersMode(), *(mode for mode in extra if not isinstance(mode, DebuggerMode))))
     return load_own_modes(*extra) if view.is_own else load_modes(*extra)

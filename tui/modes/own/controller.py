@@ -41,9 +41,13 @@ class OwnController(LabController):
         super().start()
         if not self._store.ui.has_lab or self.playback is not None:
             return
-        self._context.controller(DebuggerMode).collect_trace()
+        self.start_trace()
         if self._store.view.traffic.phase == FAILED:
             self._dashboard.request_quit()
+
+    def start_trace(self) -> None:
+        """Start collecting messages for the timeline."""
+        self._context.controller(DebuggerMode).collect_trace()
 
     def _quit_on_failure(self, batch: tuple[Event, ...]) -> None:
         """Quit if the run cannot start or continue, so that its error is printed."""
@@ -119,7 +123,7 @@ class OwnController(LabController):
         if view.lab is None:
             return APP_NAME
         status = describe_verdict(view)[0].lower() or ("frozen" if view.frozen else view.traffic.phase)
-        return f"{APP_NAME}: {view.lab.workload}, {status}"
+        return f"{APP_NAME}: {view.lab.workload or 'servers'}, {status}"
 
     def quit_notice(self) -> QuitNotice:
         """Ask for confirmation only while the run has no verdict."""

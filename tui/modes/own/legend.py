@@ -9,6 +9,13 @@ from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.state import UiState
 from tui.widgets.legend import Legend, Symbol, node_symbol, symbols_from_table
 
+
+def fault_legend(unsupported: tuple[str, ...] = ()) -> Legend:
+    """Return the legend of the Faults screen, without the `unsupported` kinds of fault or those of built-in nodes."""
+    meanings = {kind: text for kind, text in FAULT_MEANINGS.items() if kind not in ("skew", "disk", *unsupported)}
+    return {"Faults": [*symbols_from_table(FAULT_GLYPHS, meanings), Symbol("#2", "key", "fault number, as in :heal 2")]}
+
+
 _NODE_SYMBOLS = [
     node_symbol("leader", "leader, inferred from its messages (see --leader)"),
     node_symbol("stale", "stale leader: still sends leader messages"),
@@ -38,14 +45,7 @@ _LAB_LEGENDS: dict[str, Legend] = {
             Symbol("?", "dim", "not decided, or checked at the end of the run"),
         ],
     },
-    "faults": {
-        "Faults": [
-            *symbols_from_table(
-                FAULT_GLYPHS, {kind: text for kind, text in FAULT_MEANINGS.items() if kind not in ("skew", "disk")}
-            ),
-            Symbol("#2", "key", "fault number, as in :heal 2"),
-        ],
-    },
+    "faults": fault_legend(),
 }
 TIMELINE_LEGEND: Legend = {
     "Messages": [

@@ -68,8 +68,9 @@ def _operation_rows(view: ClusterView, width: int) -> Iterator[Row]:
             facts["latency"] = f"p50 {format_latency(ops.p50_us)}, p99 {format_latency(ops.p99_us)}"
     if counts.timeouts:
         facts["timeouts"] = f"{format_number(counts.timeouts)}, {count(counts.late, 'late response')}"
-    facts["messages"] = f"{format_number(counts.messages)} sent, {format_number(counts.dropped)} dropped"
-    if ops is not None and ops.invoked:
-        facts["per op"] = f"{counts.server_messages / ops.invoked:.1f} server messages"
+    if not view.servers:
+        facts["messages"] = f"{format_number(counts.messages)} sent, {format_number(counts.dropped)} dropped"
+        if ops is not None and ops.invoked:
+            facts["per op"] = f"{counts.server_messages / ops.invoked:.1f} server messages"
     for label, text in facts.items():
         yield from wrap_to_rows(text, width, "text", f" {label:<11}")

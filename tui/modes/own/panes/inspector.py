@@ -10,7 +10,7 @@ from tui.modes.own.view import traffic_of
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_number, wrap_to_rows
 
-_STDERR_LINES = 50
+LOG_LINES_SHOWN = 50
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -31,6 +31,6 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         "full log": f"{name}.log" if ui.presenting else f"{view.lab.log_dir}/{name}.log",
     }
     lines = [row for label, text in facts.items() for row in wrap_to_rows(text, width, "text", f" {label:<14}")]
-    for line in view.traffic.stderr.get(name, ())[-_STDERR_LINES:]:
+    for line in view.traffic.stderr.get(name, ())[-LOG_LINES_SHOWN:]:
         lines += line_rows(line, view.lab.at_us, width)
     return fit(lines, width, height, ascii=ui.ascii)

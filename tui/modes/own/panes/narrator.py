@@ -27,8 +27,11 @@ class Narration(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    return narration_rows(narrate(view), ui, width, height)
+
+
+def narration_rows(narration: Narration, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the fact, and the next step in a row of its own, so that long evidence cannot displace it."""
-    narration = narrate(view)
     if not narration.next_step or (narration.is_command and ui.observer):
         return fit(wrapped_sentence(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
     fact = wrapped_sentence(narration.text, narration.style, ui, width, height - 1)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
@@ -23,13 +23,13 @@ _STATE_CELLS = 12
 _STATE_NAMES = {"follower": "up", "dead": "down"}
 
 
-class _Column(NamedTuple):
+class Column(NamedTuple):
     """A numeric column. In a narrow pane, those with the lowest `priority` numbers stay."""
 
     heading: str
-    cells: int
+    width: int
     priority: int
-    cell: Callable[[NodeView, NodeTraffic], Span]
+    format_value: Callable[[NodeView, NodeTraffic], Span]
 
 
 def format_memory(size_bytes: int) -> str:
@@ -49,48 +49,49 @@ def _if_running(node: NodeView, value: object) -> Span:
     return (str(value), "text") if value and node.process != "down" else ("–", "dim")
 
 
-_COLUMNS = (
-    _Column("pid", 8, 5, lambda node, traffic: _if_running(node, node.pid)),
-    _Column("cpu", 5, 2, lambda node, traffic: _if_running(node, f"{traffic.cpu_percent:.0f}%")),
-    _Column("mem", 6, 3, lambda node, traffic: _if_running(node, format_memory(traffic.memory_bytes))),
-    _Column("restarts", 9, 4, lambda node, traffic: _counter(max(0, node.epoch - 1))),
-    _Column(
+COLUMNS = (
+    Column("pid", 8, 5, lambda node, traffic: _if_running(node, node.pid)),
+    Column("cpu", 5, 2, lambda node, traffic: _if_running(node, f"{traffic.cpu_percent:.0f}%")),
+    Column("mem", 6, 3, lambda node, traffic: _if_running(node, format_memory(traffic.memory_bytes))),
+    Column("restarts", 9, 4, lambda node, traffic: _counter(max(0, node.epoch - 1))),
+    Column(
         "unread",
         7,
         0,
         lambda node, traffic: _counter(traffic.unread, is_warning=traffic.unread_age_us >= UNREAD_WARNING_US),
     ),
-    _Column("pending", 8, 1, lambda node, traffic: _counter(traffic.pending)),
-    _Column(
+    Column("pending", 8, 1, lambda node, traffic: _counter(traffic.pending)),
+    Column(
         "rtt",
         9,
         6,
         lambda node, traffic: _if_running(node, traffic.round_trip_us and format_latency(traffic.round_trip_us)),
     ),
-    _Column("sent", 9, 7, lambda node, traffic: _counter(traffic.sent)),
-    _Column("received", 10, 8, lambda node, traffic: _counter(traffic.received)),
+    Column("sent", 9, 7, lambda node, traffic: _counter(traffic.sent)),
+    Column("received", 10, 8, lambda node, traffic: _counter(traffic.received)),
 )
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the heading and the nodes around the selected one, grouped by partition side."""
-    columns = _columns_that_fit(width - _LEFT_CELLS)
+    columns = columns_that_fit(COLUMNS, width - _LEFT_CELLS)
     nodes = order(view, ui)
     cursor = ui.of(LabState).cursor
     shown = window_around(len(nodes), nodes.index(cursor) if cursor in nodes else 0, height - 1)
     left = f"  {len(shown)} of {len(nodes)} nodes" if len(shown) < len(nodes) else "  node     state"
-    heading = left.ljust(_LEFT_CELLS) + "".join(column.heading.rjust(column.cells) for column in columns)
+    heading = left.ljust(_LEFT_CELLS) + "".join(column.heading.rjust(column.width) for column in columns)
     table = [_node_row(view, ui, nodes[index], columns) for index in shown]
     return fit([((heading, "axis"),), *table], width, height, ascii=ui.ascii)
 
 
-def _columns_that_fit(free_cells: int) -> list[_Column]:
+def columns_that_fit(columns: Sequence[Column], free_cells: int) -> list[Column]:
+    """Return the most important columns that fit, in their original order."""
     kept = []
-    for column in sorted(_COLUMNS, key=lambda column: column.priority):
-        free_cells -= column.cells
+    for column in sorted(columns, key=lambda column: column.priority):
+        free_cells -= column.width
         if free_cells >= 0:
             kept.append(column)
-    return [column for column in _COLUMNS if column in kept]
+    return [column for column in columns if column in kept]
 
 
 def describe_state(view: ClusterView, node: NodeId) -> str:
@@ -103,7 +104,7 @@ def describe_state(view: ClusterView, node: NodeId) -> str:
     return _STATE_NAMES.get(state, state)
 
 
-def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[_Column]) -> Row:
+def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[Column]) -> Row:
     node = view.nodes[name]
     selection = ui.of(LabState)
     is_selected = name == selection.cursor
@@ -117,6 +118,6 @@ def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[_Colum
         (f"{shape(state, ui.ascii)} {describe_state(view, name)[:_STATE_CELLS]:<{_STATE_CELLS}}", state),
     ]
     for column in columns:
-        text, style = column.cell(node, traffic)
-        spans.append((text.rjust(column.cells), style))
+        text, style = column.format_value(node, traffic)
+        spans.append((text.rjust(column.width), style))
     return tuple((text, f"{style}+cursor") for text, style in spans) if is_selected else tuple(spans)

@@ -13,16 +13,18 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if view.lab is None:
         return []
     verdict, reason, style = describe_verdict(view)
-    parts: list[Span] = [(view.lab.workload, "title"), (verdict or reason, style)]
+    parts: list[Span] = [(view.lab.workload or "no workload", "title"), (verdict or reason, style)]
     if (leader := find_leader(view)) is not None:
         term = term_led(view, leader)
-        parts.append((f"★ {leader} leads" + (f" term {term}" if term else ""), "leader"))
+        parts.append((f"★ {view.name_of(leader)} leads" + (f" term {term}" if term else ""), "leader"))
     elif view.leader_terms:
         parts.append(("no leader", "warn"))
+    if view.servers and view.traffic.counts.stale_leaders:
+        parts.append((f"◆ also {', '.join(map(view.name_of, view.traffic.counts.stale_leaders))}", "stale"))
     if view.traffic.held:
         parts.append((f"‖ {count(len(view.traffic.held), 'message')} held", "accent"))
     parts += [(rule, "accent") for rule in view.traffic.interception.rules]
-    if view.ops is not None:
+    if view.ops is not None and view.lab.workload:
         parts.append((f"{format_number(view.ops.ok)} of {format_number(view.ops.invoked)} operations ok", "text"))
     parts.append((redact_paths(view.lab.program), "dim"))
     spans = [span for part in parts for span in ((" · ", "line"), part)]

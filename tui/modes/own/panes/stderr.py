@@ -16,7 +16,8 @@ _TIME_CELLS = 9
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     lines = visible_lines(view, ui)
     if not lines:
-        text = f"no lines match {ui.filter!r}" if ui.filter else f"{ui.of(LabState).cursor} has not written to stderr"
+        empty = "has not logged anything" if view.servers else "has not written to stderr"
+        text = f"no lines match {ui.filter!r}" if ui.filter else f"{view.name_of(ui.of(LabState).cursor)} {empty}"
         return fit([((f" {text}", "dim"),)], width, height)
     zero_us = view.lab.at_us if view.lab else 0
     shown = [row for line in lines[-height:] for row in line_rows(line, zero_us, width)]

@@ -6,6 +6,7 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
 from cluster.telemetry.chapters import Position
+from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.modes.lab.screens.live import EVENTS_LINES_MIN, FRAME_LINES
 from tui.modes.lab.state import LabState
@@ -48,7 +49,8 @@ class OwnLiveScreen(LabScreen):
         if pane != "stderr":
             return ()
         scrolled: Row = (("  end ", "key"), ("follow", "dim")) if self._ui.of(OwnState).stderr_scroll else ()
-        return ((f"  {self._ui.of(LabState).cursor}", "accent"), *scrolled)
+        assert isinstance(view, ClusterView)
+        return ((f"  {view.name_of(self._ui.of(LabState).cursor)}", "accent"), *scrolled)
 
     def companions(self, focused: str, nodes: int) -> tuple[str, ...]:
         """Return the IDs of the panes shown with the focused pane on a small terminal.

@@ -1,0 +1,22 @@
+"""Replaces node IDs with server names in text for people. Events identify a server by its ID, such as n2 for etcd2."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from cluster.core.types import NodeId
+from cluster.telemetry.view import ClusterView
+
+# Not part of a longer name, a range such as n1-n3, or a path.
+_NODE_ID = re.compile(r"(?<![\w/-])n[1-9][0-9]*(?![\w/-])")
+
+
+def substitute_names(names: Mapping[NodeId, str], text: str) -> str:
+    """Replace each node ID in `text` that has an entry in `names`."""
+    return _NODE_ID.sub(lambda found: names.get(found[0], found[0]), text) if names else text
+
+
+def name_servers(view: ClusterView, text: str) -> str:
+    """Replace the node IDs in `text` with the servers' names. For other kinds of lab, return `text` unchanged."""
+    return substitute_names({server.node: server.name for server in view.servers}, text)

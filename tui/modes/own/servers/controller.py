@@ -1,0 +1,97 @@
+"""Key handling for servers. Prompts and copied text use the servers' names instead of their node IDs."""
+
+from __future__ import annotations
+
+import re
+
+from msgspec.structs import replace
+
+from cluster.telemetry.server_names import name_servers
+from tui.modes.lab.copy_text import format_events, format_selected_row
+from tui.modes.lab.panes.fault_preview import targets
+from tui.modes.lab.panes.log_lines import filtered_lines, key_after_move
+from tui.modes.lab.reducer import LineChosen
+from tui.modes.own.controller import OwnController
+from tui.modes.own.panes import checker
+from tui.modes.own.servers.keys import DEGRADE_MENU
+from tui.modes.own.servers.names import with_server_names
+from tui.modes.own.servers.panes import links
+from tui.shell import reducer as r
+from tui.shell.action import Action
+from tui.shell.controller import Click
+from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
+from tui.state import Prompt, UiState
+from tui.widgets.drawing.spans import text_of
+
+_COPIED_PANES = {"links": links.rows, "checker": checker.rows}
+
+
+class ServersController(OwnController):
+    debugger_query_hint = "The :why command needs message nodes: faultline does not decode the traffic of servers."
+
+    def start_trace(self) -> None:
+        """Do nothing, because servers have no message timeline."""
+
+    def do(self, action: Action, key: str = "") -> None:
+        if action.name == "reject":
+            self._propose_reject()
+        else:
+            super().do(action, key)
+
+    def _propose_reject(self) -> None:
+        self._propose_partition()
+        if (prompt := self._store.ui.prompt) is not None:
+            label, command = (text.replace("partition", "reject", 1) for text in (prompt.label, prompt.value))
+            self._store.dispatch(r.PromptOpened(replace(prompt, label=label, value=command)))
+
+    def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
+        if any(choice.key == key for choice in DEGRADE_MENU):
+            super()._handle_menu_key(prompt, key, character)
+
+    def _move_line_selection(self, by: int) -> None:
+        ui = self._store.ui
+        lines = filtered_lines(with_server_names(self._store.view), ui)
+        self._store.dispatch(LineChosen(key_after_move(lines, ui, by)))
+
+    def click(self, click: Click) -> None:
+        """Select the server whose name is nearest to the click."""
+        nodes = {server.name: server.node for server in self._store.view.servers}
+        words = [word for word in re.finditer(r"[\w-]+", click.text) if word[0] in nodes]
+        if words:
+            nearest = min(words, key=lambda word: abs(word.start() - click.column))
+            click = click._replace(text=nodes[nearest[0]])
+        super().click(click)
+
+    def reconcile(self, before: UiState, ui: UiState) -> UiState:
+        if ui.prompt is not None and (prompt := self._adapt_prompt(ui.prompt)) != ui.prompt:
+            ui = replace(ui, prompt=prompt)
+        return super().reconcile(before, ui)
+
+    def _adapt_prompt(self, prompt: Prompt) -> Prompt:
+        """Use server names in a prompt, except in typed text, and leave out the faults that servers do not support."""
+        view = self._store.view
+        prompt = replace(
+            prompt, preview=tuple(line._replace(text=name_servers(view, line.text)) for line in prompt.preview)
+        )
+        if prompt.kind == "degrade":
+            prompt = replace(prompt, choices=tuple((choice.key, choice.label) for choice in DEGRADE_MENU))
+        if prompt.is_line:
+            return prompt
+        return replace(prompt, label=name_servers(view, prompt.label), value=name_servers(view, prompt.value))
+
+    def row_text(self) -> str:
+        """Return the text to copy. In the SERVERS pane, that is the client addresses of the targets."""
+        view = with_server_names(self._store.view)
+        ui = self._store.ui
+        pane = self._dashboard.focused_pane()
+        if pane == "nodes":
+            selected = targets(view, ui)
+            return ",".join(filter(None, (each.client_address for each in view.servers if each.node in selected)))
+        if pane in _COPIED_PANES:
+            return text_of(_COPIED_PANES[pane](view, ui, COPY_WIDTH, COPY_LINES_MAX))
+        return super().row_text() if pane == "stderr" else format_selected_row(pane, view, ui)
+
+    def pane_text(self, lines: int) -> str:
+        if self._dashboard.focused_pane() == "events":
+            return format_events(with_server_names(self._store.view), self._store.ui, lines)
+        return super().pane_text(lines)

@@ -1,0 +1,52 @@
+"""The keys, fault menu and footer for servers: those for message nodes that suit a byte stream, and `reject`."""
+
+from __future__ import annotations
+
+from tui.modes.lab.keys import MENUS
+from tui.modes.own import keys as own_keys
+from tui.shell.action import Action
+from tui.shell.keys import GENERAL_KEYS
+from tui.shell.mode import Footer
+from tui.state import UiState
+
+# TCP would hide packet loss, duplication and reordering from a server.
+DEGRADE_MENU = tuple(choice for choice in MENUS["degrade"] if choice.label in ("latency", "throttle"))
+
+# Help texts that replace those for message nodes, by action name.
+_DESCRIPTIONS = {
+    "cut": "Partition the marked servers (default: a minority that includes the leader). Their connections stall.",
+    "isolate": "Isolate the target from all other servers. Clients can still reach it.",
+    "degrade": "Add latency to the target's links, or throttle them.",
+    "restart": "Restart the target with the same command, ports and data directory.",
+    "freeze": "Freeze all servers and the workload. Press again to resume. "
+    "The servers' clocks keep running, so overdue timers fire on resume.",
+    "filter": "Filter events and server logs by text.",
+    "inspect": "Show the ports, command line and log of the selected server. In a replay: jump to the selected event.",
+    "live": "Servers with their client addresses, links, checks, logs and events.",
+}
+_FOOTER_GROUPS = (
+    {"cut": 1, "reject": 5, "isolate": 6, "pause": 3, "crash": 2, "degrade": 7, "restart": 4},
+    {"undo": 5, "heal": 8, "heal-all": 2, "freeze": 6, "final-check": 2},
+    {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
+    {"mark": 7, "inspect": 7, "command": 3, "filter": 9, **GENERAL_KEYS},
+)
+
+ACTIONS = (
+    *own_keys.redescribe(own_keys.ACTIONS, _DESCRIPTIONS),
+    Action(
+        name="reject",
+        scope="cluster",
+        keys=("P", "shift+p"),
+        key_label="P",
+        group="break",
+        label="Reject",
+        command="reject {sides}",
+        role="operator",
+        description="Partition as p does, but reset open connections and refuse new ones. Shows a preview first.",
+        keywords="connection refused, firewall",
+    ),
+)
+
+
+def footer(ui: UiState) -> Footer:
+    return own_keys.footer(ui)._replace(groups=_FOOTER_GROUPS)

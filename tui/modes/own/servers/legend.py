@@ -1,0 +1,43 @@
+"""The legends of the screens for servers."""
+
+from __future__ import annotations
+
+from tui.modes.own import legend as own_legend
+from tui.modes.own.servers.view import UNRESPONSIVE_GLYPH
+from tui.state import UiState
+from tui.widgets.legend import Legend, Symbol, node_symbol
+
+_LIVE: Legend = {
+    "Servers": [
+        node_symbol("leader", "leader, according to its role probe"),
+        node_symbol("stale", "stale leader: still reports itself as the leader"),
+        node_symbol("follower", "follower, or running without a role probe"),
+        Symbol(UNRESPONSIVE_GLYPH, "warn", "no response to the role probe"),
+        *(node_symbol(state) for state in ("paused", "dead", "starting")),
+        Symbol("t3", "text", "term"),
+        Symbol("▸ •", "marked", "selected server, marked server", "> +"),
+        Symbol("A B", "side.a", "partition sides, largest first"),
+        Symbol("id", "text", "another name for the server in commands"),
+        Symbol("pending", "text", "workload requests without a response"),
+        Symbol("rtt", "text", "time from a request to the server's response"),
+    ],
+    "Links": [
+        Symbol("1.2k", "text", "bytes per second through the proxies"),
+        Symbol("╳", "bad", "partitioned"),
+        Symbol("~", "warn", "delayed or throttled"),
+    ],
+}
+_FAULTS = [
+    Symbol("!", "warn", "reject: a partition that resets connections"),
+    *own_legend.fault_legend(("loss", "dup", "reorder"))["Faults"],
+]
+
+
+def legend(ui: UiState) -> Legend:
+    """Return the legend of the Live or Faults screen."""
+    if ui.screen == "faults":
+        return {**own_legend.legend(ui), "Faults": _FAULTS}
+    return {
+        **_LIVE,
+        **{title: each for title, each in own_legend.legend(ui).items() if title not in ("Nodes", "Links")},
+    }

@@ -1,0 +1,1 @@
+"""The panes that differ between servers and message nodes."""

@@ -1,0 +1,62 @@
+"""The Live and Faults screens and the inspector for servers. They show each server by name."""
+
+from __future__ import annotations
+
+from cluster.telemetry.chapters import Position
+from cluster.telemetry.server_names import name_servers
+from cluster.telemetry.view import ClusterView
+from tui.modes.lab.screens.base import LabScreen
+from tui.modes.lab.screens.faults import FaultsScreen
+from tui.modes.lab.screens.inspector import InspectorScreen
+from tui.modes.lab.state import LabState
+from tui.modes.own.screens.live import OwnLiveScreen
+from tui.modes.own.servers.names import with_server_names
+from tui.shell.mode import View
+from tui.shell.painter import Pane
+from tui.state import Row, UiState
+from tui.widgets.drawing.spans import clip
+
+
+class _NamedScreen(LabScreen):
+    def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
+        assert isinstance(view, ClusterView)
+        return super().repaint(with_server_names(view), ui, position)
+
+    def status(self, view: View, ui: UiState, width: int) -> list[Row]:
+        assert isinstance(view, ClusterView)
+        rows = super().status(view, ui, width)
+        return [clip(tuple((name_servers(view, text), style) for text, style in row), width) for row in rows]
+
+
+class ServersLiveScreen(_NamedScreen, OwnLiveScreen):
+    PANES = (
+        Pane("nodes", "SERVERS"),
+        Pane("links", "LINKS"),
+        Pane("checker", "CHECKER"),
+        Pane("stderr", "LOG"),
+        Pane("events", "EVENTS"),
+    )
+
+    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+        if pane == "links":
+            return (("  bytes per second, from row to column", "dim"),)
+        if pane == "nodes" and (self._ui.pane - 1) % len(self.PANES) == 0:
+            return (("  y ", "key"), ("copy address", "dim"))
+        return super().title_suffix(pane, view, room)
+
+
+class ServersFaultsScreen(_NamedScreen, FaultsScreen):
+    pass
+
+
+class ServerInspectorScreen(InspectorScreen):
+    _view: ClusterView | None = None
+
+    def text(self, view: View, ui: UiState, width: int) -> list[Row]:
+        assert isinstance(view, ClusterView)
+        self._view = view
+        return super().text(view, ui, width)
+
+    def head(self, ui: UiState) -> Row:
+        name = self._view.name_of(ui.of(LabState).cursor) if self._view else ""
+        return ((f"INSPECTOR  {name}", "title"), ("   ← → other servers", "dim"))

@@ -1,0 +1,50 @@
+"""Derives the state of servers from the cluster view, and the commands with which a user connects to them."""
+
+from __future__ import annotations
+
+from cluster.core.types import NodeId
+from cluster.telemetry.servers import LEADER, UNRESPONSIVE, ServerInfo
+from cluster.telemetry.view import ClusterView
+from tui.modes.own.view import node_state, traffic_of
+
+UNRESPONSIVE_GLYPH = "?"
+
+
+def find_server(view: ClusterView, node: NodeId) -> ServerInfo | None:
+    return next((server for server in view.servers if server.node == node), None)
+
+
+def server_state(view: ClusterView, node: NodeId) -> str:
+    """Return `UNRESPONSIVE`, or a key of `node_glyphs.SHAPES`. A running server that does not lead is a "follower"."""
+    state = node_state(view, node)
+    if state not in ("leader", "stale", "follower"):
+        return state
+    role = traffic_of(view, node).role
+    if role == UNRESPONSIVE:
+        return UNRESPONSIVE
+    return "leader" if role == LEADER and state == "follower" else state
+
+
+def servers_in_state(view: ClusterView, *states: str) -> list[str]:
+    """Return the names of the servers whose `server_state` is one of `states`."""
+    return [server.name for server in view.servers if server_state(view, server.node) in states]
+
+
+def describe_server_state(view: ClusterView, node: NodeId) -> str:
+    """Name a server's state, with the term that its role probe reported: `follower t3`."""
+    state = server_state(view, node)
+    traffic = traffic_of(view, node)
+    if state == "follower" and not traffic.role:
+        return "up"
+    if state in ("leader", "stale", "follower") and traffic.term:
+        return f"{state} t{traffic.term}"
+    return "down" if state == "dead" else state
+
+
+def format_connect_command(server: ServerInfo) -> str:
+    """Return a shell command that connects to a server, or "" if its protocol is unknown."""
+    if server.client.startswith("etcd://"):
+        return f"etcdctl --endpoints={server.client_address} put greeting hello"
+    if server.client.startswith("redis://"):
+        return f"redis-cli -p {server.client_address.rpartition(':')[2]}"
+    return ""
