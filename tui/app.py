@@ -50,7 +50,7 @@ from tui.terminal.clipboard import Clipboard
 from tui.terminal.complete_frames import CompleteFrames
 from tui.terminal.suspend import Suspender
 from tui.terminal.title import TerminalTitle
-from tui.widgets.rows import RowPane, legible
+from tui.widgets.rows import RowPane, make_printable
 from tui.widgets.themes import ThemeStyles
 
 TOAST_S = 4.0
@@ -332,7 +332,7 @@ class FaultlineApp(App[None]):
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
         if has_audience:
             text = redact_paths(text)
-        self.notify(legible(text), severity="error" if bad else "information", markup=False, timeout=timeout)
+        self.notify(make_printable(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
     def open(self, what: str, *arguments: object) -> None:
         """Open `what`: "palette", "help", "themes", or the name of a mode's overlay, which receives `arguments`.

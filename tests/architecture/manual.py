@@ -38,8 +38,8 @@ from tui.modes.debugger.state import DebuggerState
 from tui.modes.registry import load_modes
 from tui.shell.action import Action
 from tui.state import UiState
-from tui.widgets.drawing.node_glyphs import SHAPES
-from tui.widgets.legend import STATES
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
+from tui.widgets.legend import NODE_STATE_MEANINGS
 
 DOCS = Path(__file__).parents[2] / "docs"
 _TABLE = re.compile(r"<!-- ([a-z ]+) -->\n.*?<!-- end -->", re.DOTALL)
@@ -97,7 +97,10 @@ def _verbs(verbs: Sequence[Verb]) -> Iterator[str]:
 
 
 def _signs() -> Iterator[str]:
-    rows = ((f"`{shape}`", f"`{plain}`", letter, STATES[state]) for state, (shape, plain, letter) in SHAPES.items())
+    rows = (
+        (f"`{shape}`", f"`{plain}`", letter, NODE_STATE_MEANINGS[state])
+        for state, (shape, plain, letter) in NODE_GLYPHS.items()
+    )
     yield from _table(("Symbol", "ASCII", "Letter", "State"), rows)
 
 

@@ -17,7 +17,7 @@ from tui.modes.lab.screens.gossip import GossipScreen
 from tui.modes.lab.screens.live import LiveScreen
 from tui.modes.lab.screens.raft import RaftScreen
 from tui.state import UiState
-from tui.widgets.replay_bar import chapter_rows, timeline_rows
+from tui.widgets.replay_bar import render_chapter_summary, render_timeline
 
 SIZES = ((80, 24), (120, 36), (200, 50))
 SCREENS = (LiveScreen, RaftScreen, GossipScreen, FaultsScreen, DetectorScreen)
@@ -44,7 +44,9 @@ def render_playback(playback: Playback, size: tuple[int, int]) -> None:
         store.jump(playback.step_line(-1))
         assert playback.current_event_text
         store.jump(playback.step_chapter(-1))
-        assert [len(rows(playback.position, store.ui, size[0])) for rows in (timeline_rows, chapter_rows)] == [1, 1]
+        assert [
+            len(rows(playback.position, store.ui, size[0])) for rows in (render_timeline, render_chapter_summary)
+        ] == [1, 1]
 
 
 def peak_rss_bytes() -> int:

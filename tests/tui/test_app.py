@@ -166,7 +166,7 @@ async def test_digit_opens_its_screen(digit: str, panes: set[str], size: tuple[i
         await pilot.press(digit)
         await painted(pilot)
         assert visible(app) == panes
-        assert all(app.screen.query_one(f"#{pane}", RowPane).lines_free >= 3 for pane in panes)
+        assert all(app.screen.query_one(f"#{pane}", RowPane).content_height >= 3 for pane in panes)
         await pilot.press("1")
         await painted(pilot)
         assert visible(app) == (LIVE_PANES if size == (120, 36) else LIVE_PANES - {"spread"})

@@ -91,7 +91,7 @@ def _print_as_text(file: str) -> int:
 def _list_chapters(file: str, as_json: bool) -> int:
     """Print the chapters, numbered as on the dashboard's timeline."""
     from tui.cli.incident_options import print_result
-    from tui.widgets.drawing.spans import clock
+    from tui.widgets.drawing.spans import format_clock
 
     if Path(file).is_dir():
         raise UsageError(f"{file} is a directory: --chapters needs a recording")
@@ -105,7 +105,8 @@ def _list_chapters(file: str, as_json: bool) -> int:
         "chapters": [{"at_s": chapter.at_us / SECOND, "said": chapter.descriptions} for chapter in outline.chapters],
     }
     lines = [
-        f"{number:>3}  {clock(chapter.at_us, 0)}  {chapter.text}" for number, chapter in enumerate(outline.chapters, 1)
+        f"{number:>3}  {format_clock(chapter.at_us, 0)}  {chapter.text}"
+        for number, chapter in enumerate(outline.chapters, 1)
     ]
     if outline.is_uneventful:
         lines.append("no faults or other events in this recording")

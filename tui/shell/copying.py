@@ -46,7 +46,7 @@ class CopyHandler:
                 self._clipboard.copy(screen_text(panes.values()))
             case "pane":
                 self._clipboard.copy(
-                    (controller.pane_text(chosen.lines_free) or pane_text(chosen)) if chosen is not None else ""
+                    (controller.pane_text(chosen.content_height) or pane_text(chosen)) if chosen is not None else ""
                 )
             case _:
                 self._clipboard.copy(controller.row_text())

@@ -7,12 +7,12 @@ from typing import Any, Protocol
 
 
 class PaneSize(Protocol):
-    """The width (`cells`) and height (`lines_free`) of a pane's content area."""
+    """The width (`cells`) and height (`content_height`) of a pane's content area."""
 
     @property
     def cells(self) -> int: ...
     @property
-    def lines_free(self) -> int: ...
+    def content_height(self) -> int: ...
 
 
 class Dashboard(Protocol):

@@ -61,7 +61,7 @@ class HelpScreen(Overlay):
         legend = self._mode_set.current(ui).help(ui).legend
         if self._shows_legend:
             return layout.legend_rows(legend, ui, self._query, width)
-        height = self.query_one(RowPane).lines_free
+        height = self.query_one(RowPane).content_height
         rows, selected = layout.key_rows(self._entries(), self._selected, legend, ui, self._query, width)
         if self._follows_selection:
             self._top = min(max(self._top, selected.stop - height), selected.start)
@@ -103,7 +103,7 @@ class HelpScreen(Overlay):
         self._follows_selection = True
 
     def _move(self, key: str) -> None:
-        page = max(1, self.query_one(RowPane).lines_free // 2)
+        page = max(1, self.query_one(RowPane).content_height // 2)
         far = 1_000
         by = {"up": -1, "down": 1, "pageup": -page, "pagedown": page, "home": -far, "end": far}[key]
         if self._shows_legend:

@@ -93,15 +93,15 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             return 0
         pane = self.query_one(RowPane)
         pane.plain = ui.ascii
-        rows = self.text(view, replace(ui, scroll=0) if ui.scroll else ui, pane.cells - 2)
+        rows = self.text(view, replace(ui, scroll=0) if ui.scroll else ui, pane.content_width - 2)
         while rows and not "".join(text for text, _ in rows[-1]).strip():
             rows.pop()
         self._full_text = text_of(rows)
         if self._is_copy_pending:
             self._copy()
-        self._top = min(self._top, max(0, len(rows) - pane.lines_free))
-        foot = self.foot(len(rows) - self._top - pane.lines_free)
-        shown = rows[self._top : self._top + pane.lines_free]
+        self._top = min(self._top, max(0, len(rows) - pane.content_height))
+        foot = self.foot(len(rows) - self._top - pane.content_height)
+        shown = rows[self._top : self._top + pane.content_height]
         return pane.show([((" ", ""), *row) for row in shown], self.head(ui), foot, is_focused=True)
 
     def _copy(self) -> None:
@@ -124,7 +124,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             self.post_message(self.Turned(by))
         elif event.key in ("up", "down", "pageup", "pagedown", "home", "end", "j", "k"):
             event.stop()
-            page = max(1, self.query_one(RowPane).lines_free - 2)
+            page = max(1, self.query_one(RowPane).content_height - 2)
             by = {
                 "up": -1,
                 "k": -1,

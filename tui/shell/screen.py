@@ -26,7 +26,7 @@ from tui.shell.painter import Painter, Pane
 from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.drawing.spans import width_of
-from tui.widgets.replay_bar import chapter_rows, timeline_rows
+from tui.widgets.replay_bar import render_chapter_summary, render_timeline
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
@@ -108,13 +108,13 @@ class ModeScreen(CompleteFrames):
 
     # ---- layout -----------------------------------------------------------------------------------------------------
 
-    def update_layout(self, ui: UiState, nodes: int) -> None:
+    def update_layout(self, ui: UiState, item_count: int) -> None:
         """Set the CSS classes for the current size and focus. Do nothing if the layout is unchanged."""
         width, height = self.size
         panes = self.shown_panes()
         focused = panes[(ui.pane - 1) % len(panes)].name
         single = ui.zoom or ui.presenting or width < MULTI_PANE_SIZE[0] or height < MULTI_PANE_SIZE[1]
-        key = (width, height, single, ui.zoom, ui.presenting, focused if single else "", nodes, ui.mode)
+        key = (width, height, single, ui.zoom, ui.presenting, focused if single else "", item_count, ui.mode)
         if key == self._layout_key:
             return
         self._layout_key = key
@@ -129,20 +129,20 @@ class ModeScreen(CompleteFrames):
         for pane in self.query(RowPane):
             pane.plain = ui.ascii
         alone = ui.zoom or ui.presenting or not single
-        shown = {focused} if alone else {focused, *self.companions(focused, nodes)}
+        shown = {focused} if alone else {focused, *self.secondary_panes(focused, item_count)}
         for pane in self.query(".framed").results(RowPane):
             pane.set_class(pane.pane in shown, "-chosen", update=False)
         for box in self.query("#body Horizontal, #body Vertical"):
             box.set_class(bool(box.query(".-chosen")), "-holds", update=False)
-        self.fit_panes(nodes, stacked=len(shown) > 1)
+        self.fit_panes(item_count, stacked=len(shown) > 1)
         self.lay_out_now()
 
-    def companions(self, focused: str, nodes: int) -> tuple[str, ...]:
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the panes that fill the space left by the focused pane in the single-pane layout."""
         return ()
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Set pane sizes that depend on the number of nodes. `stacked` is true if companions are shown."""
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
+        """Set pane sizes that depend on `item_count`. `stacked` is true if secondary panes are shown."""
 
     # ---- painting ---------------------------------------------------------------------------------------------------
 
@@ -164,8 +164,8 @@ class ModeScreen(CompleteFrames):
             head: Row = ((pane.title, "title" if lit else "heading"),)
             if self.single and len(panes) > 1:
                 head += ((f" {index + 1}/{len(panes)}", "dim"),)
-            head += self.title_suffix(pane.name, view, widget.cells - HEAD_EDGES - width_of(head))
-            rows = self._painter.rows(pane.name, view, ui, widget.cells, widget.lines_free)
+            head += self.title_suffix(pane.name, view, widget.content_width - HEAD_EDGES - width_of(head))
+            rows = self._painter.rows(pane.name, view, ui, widget.content_width, widget.content_height)
             changed += widget.show(rows, head, self._frame_footer(ui, len(panes)), lit)
         return changed
 
@@ -187,8 +187,8 @@ class ModeScreen(CompleteFrames):
         """Return the number of items that the panes are sized for. The default is the number of nodes."""
         return len(view.nodes) if isinstance(view, ClusterView) else 0
 
-    def title_suffix(self, pane: str, view: View, room: int) -> Row:
-        """Return the text that follows a pane's title in its border, in at most `room` cells."""
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
+        """Return the text that follows a pane's title in its border, in at most `max_width` cells."""
         return ()
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
@@ -207,26 +207,28 @@ class ModeScreen(CompleteFrames):
         changed = 0
         for name, selector in (("title", self.TITLE), ("pulse", self.SUMMARY)):
             bar = self._find_widget(name)
-            changed += bar.show(self._painter.rows(selector, view, ui, bar.cells, bar.lines_free))
+            changed += bar.show(self._painter.rows(selector, view, ui, bar.content_width, bar.content_height))
         narrator = self._find_widget("narrator")
         status = self._find_widget("status")
         if ui.prompt is not None:
-            rows = prompt_rows(ui.prompt, narrator.cells, narrator.lines_free + 1)
-            rows += [()] * (narrator.lines_free + 1 - len(rows))
+            rows = prompt_rows(ui.prompt, narrator.content_width, narrator.content_height + 1)
+            rows += [()] * (narrator.content_height + 1 - len(rows))
             changed += narrator.show(rows[:-1]) + status.show(rows[-1:])
         else:
-            changed += narrator.show(self._painter.rows(self.NARRATOR, view, ui, narrator.cells, narrator.lines_free))
-            changed += status.show(self._status(view, ui, position, status.cells))
+            changed += narrator.show(
+                self._painter.rows(self.NARRATOR, view, ui, narrator.content_width, narrator.content_height)
+            )
+            changed += status.show(self._status(view, ui, position, status.content_width))
         keys = self._find_widget("keys")
-        changed += keys.show(key_rows(self._painter.modes, ui, keys.cells))
+        changed += keys.show(key_rows(self._painter.modes, ui, keys.content_width))
         if position is not None:
             timeline = self._find_widget("timeline")
-            changed += timeline.show(timeline_rows(position, ui, timeline.cells))
+            changed += timeline.show(render_timeline(position, ui, timeline.content_width))
         return changed
 
     def _status(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
         if position is not None:
-            return chapter_rows(position, ui, width)
+            return render_chapter_summary(position, ui, width)
         return pressed_rows(ui, width) if ui.presenting else self.status(view, ui, width)
 
     def _find_widget(self, name: str) -> RowPane:

@@ -12,7 +12,7 @@ from textual._xterm_parser import XTermParser
 from textual.color import Color
 from textual.message import Message
 
-from tui.widgets.themes import contrast
+from tui.widgets.themes import contrast_ratio
 
 BACKGROUND_QUERY = "\x1b]11;?\x1b\\"  # xterm's OSC 11
 _REPLY = re.compile(
@@ -47,4 +47,4 @@ class BackgroundReplyParser(XTermParser):
 def is_light(red: str, green: str, blue: str) -> bool:
     """Return whether a colour contrasts more with black than with white. Each channel has one to four hex digits."""
     colour = Color(*(round(int(part, 16) * 255 / (16 ** len(part) - 1)) for part in (red, green, blue)))
-    return contrast(colour, Color.parse("#000000")) > contrast(colour, Color.parse("#ffffff"))
+    return contrast_ratio(colour, Color.parse("#000000")) > contrast_ratio(colour, Color.parse("#ffffff"))

@@ -1,13 +1,13 @@
-"""The entries of the legends in the help screen. They take their symbols from the glyph tables of the panes."""
+"""Types and builders for the legends in the help screen, which explain the symbols that the panes draw."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 
-STATES = {
+NODE_STATE_MEANINGS = {
     "leader": "leader",
     "follower": "follower",
     "candidate": "candidate or pre-candidate",
@@ -21,7 +21,7 @@ STATES = {
 
 
 class Symbol(NamedTuple):
-    """A legend entry. `plain` is the ASCII form, where the pane does not use the default translation."""
+    """A legend entry. `ascii_glyph` is needed only if the pane does not use the glyph's default ASCII fallback."""
 
     glyph: str
     style: str
@@ -40,4 +40,4 @@ def symbols_from_table(table: Mapping[str, tuple[str, str, str]], meanings: Mapp
 
 def node_symbol(state: str, meaning: str = "") -> Symbol:
     """Build the entry for a node state, with its usual meaning unless another is given."""
-    return Symbol(SHAPES[state][0], state, meaning or STATES[state], SHAPES[state][1])
+    return Symbol(NODE_GLYPHS[state][0], state, meaning or NODE_STATE_MEANINGS[state], NODE_GLYPHS[state][1])

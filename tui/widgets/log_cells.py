@@ -12,13 +12,13 @@ from collections.abc import Sequence
 from cluster.telemetry.events import NodeState, TermRun
 from tui.state import Span
 
-TERM_STYLES = 6
+TERM_STYLE_COUNT = 6
 COMMIT_MARK = ("┃", "|")  # drawn after the last committed entry: (Unicode, ASCII)
 
 
 def term_style(term: int) -> str:
     """Return the name of the style that colours a Raft term."""
-    return f"term.{term % TERM_STYLES}"
+    return f"term.{term % TERM_STYLE_COUNT}"
 
 
 def term_at(runs: Sequence[TermRun], index: int) -> int | None:
@@ -51,19 +51,19 @@ def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int |
     return None
 
 
-def entry_spans(
-    state: NodeState, first: int, cells: int, overwritten_from: int | None, *, ascii: bool = False
+def render_entries(
+    state: NodeState, first_index: int, entries_max: int, overwritten_from: int | None, *, ascii: bool = False
 ) -> list[Span]:
-    """Draw up to `cells` entries from index `first`, with a mark after the last committed entry.
+    """Draw up to `entries_max` entries from index `first_index`, with a mark after the last committed entry.
 
     `overwritten_from` is the first index that conflicts with the leader's log, or None.
     """
-    last = min(state.last_index, first + cells - 1)
-    boundaries = {first, last + 1, state.commit + 1}
+    last = min(state.last_index, first_index + entries_max - 1)
+    boundaries = {first_index, last + 1, state.commit + 1}
     boundaries.update(run.first_index for run in state.log)
     if overwritten_from is not None:
         boundaries.add(overwritten_from)
-    starts = sorted(boundary for boundary in boundaries if first <= boundary <= last + 1)
+    starts = sorted(boundary for boundary in boundaries if first_index <= boundary <= last + 1)
     spans: list[Span] = []
     for position, start in enumerate(starts):
         if start == state.commit + 1:
@@ -71,14 +71,14 @@ def entry_spans(
         if start > last:
             break
         length = starts[position + 1] - start
-        spans.append(_run_span(state, start, length, overwritten_from))
+        spans.append(_render_term_run(state, start, length, overwritten_from))
     return spans
 
 
-def _run_span(state: NodeState, start: int, length: int, overwritten_from: int | None) -> Span:
-    if overwritten_from is not None and start >= overwritten_from:
-        return ("!" * length, "bad")
-    term = term_at(state.log, start)
+def _render_term_run(state: NodeState, first_index: int, entry_count: int, overwritten_from: int | None) -> Span:
+    if overwritten_from is not None and first_index >= overwritten_from:
+        return ("!" * entry_count, "bad")
+    term = term_at(state.log, first_index)
     if term is None:
-        return ("·" * length, "dim")
-    return (str(term % 10) * length, term_style(term))
+        return ("·" * entry_count, "dim")
+    return (str(term % 10) * entry_count, term_style(term))

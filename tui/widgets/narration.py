@@ -11,11 +11,11 @@ ROWS_MAX = 2
 ROWS_MAX_PRESENTING = 4
 
 
-def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
+def wrap_narration(text: str, style: str, ui: UiState, width: int, height: int) -> list[Row]:
     """Wrap `text` into two rows, or four bold rows in presentation mode. Drop the last sentences if needed."""
     lines_max = max(1, min(ROWS_MAX_PRESENTING if ui.presenting else ROWS_MAX, height))
     return wrap_to_rows(
-        _statements_that_fit(text, width, lines_max),
+        _leading_sentences_that_fit(text, width, lines_max),
         width - 1,
         f"{style}+bold" if ui.presenting else style,
         " ",
@@ -23,7 +23,7 @@ def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int
     )
 
 
-def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
+def _leading_sentences_that_fit(text: str, width: int, lines_max: int) -> str:
     """Return the leading sentences (ended by `.` or `;`) that fit, or all of `text` if not even the first does."""
     statements = re.split(r"(?<=[.;]) ", text)
     for kept in range(len(statements), 0, -1):

@@ -22,44 +22,45 @@ from tui.widgets.log_cells import term_style
 
 # A mark whose cell is taken moves right by at most this many cells.
 _MARK_SHIFT_MAX = 2
-_NEXT: Row = (("   n ", "key"), (" ", ""))
+_NEXT_CHAPTER_KEY_HINT: Row = (("   n ", "key"), (" ", ""))
 
 
-def timeline_rows(position: Position, ui: UiState, width: int) -> list[Row]:
+def render_timeline(position: Position, ui: UiState, width: int) -> list[Row]:
     """Return the timeline: ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
 
     Digits are Raft terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
     """
     playing, paused = ">=" if ui.ascii else "▶‖"
     lead = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
-    times = f" {_clock(position.at_us)} / {_clock(position.length_us)} "
+    times = f" {_format_position(position.at_us)} / {_format_position(position.length_us)} "
     cells = max(1, width - len(lead) - len(times))
     return [((lead, "key"), *_timeline_spans(position, cells, ascii=ui.ascii), (times, "text"))]
 
 
-def _timeline_spans(position: Position, cells: int, *, ascii: bool) -> list[Span]:
+def _timeline_spans(position: Position, width: int, *, ascii: bool) -> list[Span]:
     knob, full, rest = "O=-" if ascii else "●━╌"
-    knob_column = _column(position.at_us, position.length_us, cells)
-    marks = _marks(position.outline, position.hits, position.length_us, cells, ascii=ascii)
+    knob_column = _column_at(position.at_us, position.length_us, width)
+    marks = _marks_by_column(position.outline, position.hits, position.length_us, width, ascii=ascii)
     cell_spans = [
-        marks.get(cell) or ((full, "accent") if cell < knob_column else (rest, "frame")) for cell in range(cells)
+        marks.get(cell) or ((full, "accent") if cell < knob_column else (rest, "frame")) for cell in range(width)
     ]
     cell_spans[knob_column] = (knob, "marked")
     return cell_spans
 
 
-def _column(at_us: Micros, length_us: Micros, cells: int) -> int:
-    return min(cells - 1, max(0, at_us * (cells - 1) // length_us)) if length_us else 0
+def _column_at(at_us: Micros, length_us: Micros, width: int) -> int:
+    return min(width - 1, max(0, at_us * (width - 1) // length_us)) if length_us else 0
 
 
 @lru_cache(maxsize=4)  # a long recording has thousands of chapters, and only the knob moves between frames
-def _marks(
-    outline: Outline, hits: SearchMatches | None, length_us: Micros, cells: int, *, ascii: bool
+def _marks_by_column(
+    outline: Outline, matches: SearchMatches | None, length_us: Micros, width: int, *, ascii: bool
 ) -> dict[int, Span]:
     """Return the marks by cell: chapters or search matches, leader terms, and periods without a leader."""
     no_leader_glyph, chapter, violation_glyph = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
-        _column(at_us, length_us, cells): (chapter, "title") for at_us in (hits.at_us if hits is not None else ())
+        _column_at(at_us, length_us, width): (chapter, "title")
+        for at_us in (matches.at_us if matches is not None else ())
     }
     # Of simultaneous marks, the chapter (the cause) sorts before the leader change.
     marks = [
@@ -71,24 +72,24 @@ def _marks(
         )
         for begins in outline.chapters[1:]
     ]
-    marks = [mark for mark in marks if hits is None or mark[2] == violation_glyph]
+    marks = [mark for mark in marks if matches is None or mark[2] == violation_glyph]
     marks += [
         (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, no_leader_glyph, "bad")
         for led in outline.leader_spans
     ]
     for at_us, _, glyph, style in sorted(marks):
-        start = _column(at_us, length_us, cells)
+        start = _column_at(at_us, length_us, width)
         free = next(
-            (cell for cell in range(start, min(cells, start + _MARK_SHIFT_MAX + 1)) if cell not in marked), None
+            (cell for cell in range(start, min(width, start + _MARK_SHIFT_MAX + 1)) if cell not in marked), None
         )
         if free is not None:
             marked[free] = (glyph, style)
     for led, after in pairwise((*outline.leader_spans, None)):
         if led is not None and not led.term:
             until_us = after.at_us if after is not None else length_us
-            for cell in range(_column(led.at_us, length_us, cells), _column(until_us, length_us, cells)):
+            for cell in range(_column_at(led.at_us, length_us, width), _column_at(until_us, length_us, width)):
                 marked.setdefault(cell, (no_leader_glyph, "bad"))
-            begins = _column(led.at_us, length_us, cells)
+            begins = _column_at(led.at_us, length_us, width)
             if not any(
                 marked.get(cell) == (no_leader_glyph, "bad") for cell in range(begins, begins + _MARK_SHIFT_MAX + 1)
             ):
@@ -96,29 +97,29 @@ def _marks(
     return marked
 
 
-def chapter_rows(position: Position, ui: UiState, width: int) -> list[Row]:
+def render_chapter_summary(position: Position, ui: UiState, width: int) -> list[Row]:
     """Return the row with the current and the next chapter, or with the event that the user stepped to."""
     chapters = position.outline.chapters
     spans: list[Span] = [(f" {position.chapter} of {len(chapters)}  ", "key")]
     if ui.filter:
-        spans += [("filter ", "dim"), (ui.filter, "accent"), (_hit_count_text(position.hits), "dim"), ("  ", "")]
+        spans += [("filter ", "dim"), (ui.filter, "accent"), (_describe_match_count(position.hits), "dim"), ("  ", "")]
     if ui.status:
         return [clip((*spans, (ui.status.text, "text")), width)]
     current_statements = chapters[position.chapter - 1].descriptions if position.chapter else ()
     spans.append(
         (_join_fitting(current_statements, width - width_of(spans)) or "; ".join(current_statements[:1]), "text")
     )
-    free_cells = width - width_of(spans) - width_of(_NEXT)
+    free_cells = width - width_of(spans) - width_of(_NEXT_CHAPTER_KEY_HINT)
     if position.outline.is_uneventful:
         spans.append(("   no faults were injected", "dim"))
     elif position.chapter < len(chapters) and (
         following := _join_fitting(chapters[position.chapter].descriptions, free_cells)
     ):
-        spans += [*_NEXT, (following, "dim")]
+        spans += [*_NEXT_CHAPTER_KEY_HINT, (following, "dim")]
     return [clip(spans, width)]
 
 
-def _hit_count_text(hits: SearchMatches | None) -> str:
+def _describe_match_count(hits: SearchMatches | None) -> str:
     """Describe how many lines of the whole recording match the filter."""
     if hits is None or not (hits.count or hits.is_complete):
         return ""
@@ -126,14 +127,14 @@ def _hit_count_text(hits: SearchMatches | None) -> str:
     return f", {matches}{'' if hits.is_complete else ' so far'}"
 
 
-def _join_fitting(statements: Sequence[str], free_cells: int) -> str:
-    """Join the leading statements that fit in `free_cells` cells."""
+def _join_fitting(statements: Sequence[str], max_width: int) -> str:
+    """Join the leading statements that fit in `max_width` cells."""
     fits = [
-        text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= free_cells
+        text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= max_width
     ]
     return fits[-1] if fits else ""
 
 
-def _clock(span_us: int) -> str:
+def _format_position(span_us: int) -> str:
     minutes, tenths = divmod(max(0, span_us) // 100_000, 600)
     return f"{minutes}:{tenths // 10:02}.{tenths % 10}"

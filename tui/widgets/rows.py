@@ -30,17 +30,17 @@ from textual.widget import Widget
 
 from cluster.text.plaintext import mask_controls
 from tui.state import Row
-from tui.widgets.drawing.glyphs import plain
-from tui.widgets.selection import Cell, Selection
+from tui.widgets.drawing.glyphs import translate_if_ascii
+from tui.widgets.selection import CellPosition, Selection
 from tui.widgets.themes import ThemeStyles
 
-BLANK: Row = ()
+BLANK_ROW: Row = ()
 SELECTION_STYLE = Style(reverse=True)
-STRIPS_MAX = 500  # the size of the line cache: several screenfuls
+CACHED_STRIPS_MAX = 500  # the size of the line cache: several screenfuls
 
 
 class RowPane(Widget):
-    """Displays rows, with a titled border if `framed`. The content area is `cells` wide and `lines_free` high.
+    """Displays rows, with a titled border if `framed`. The content area is `content_width` by `content_height`.
 
     `pane` is the name that the widget's messages carry, and `sheet` resolves the style names in its rows.
     """
@@ -90,16 +90,16 @@ class RowPane(Widget):
         self._shown_size: Size | None = None  # the pane's size at the last `show`
         self._strips: dict[tuple[Row, tuple[int, int]], Strip] = {}  # by row and selected columns
         self._escaped_rows: dict[Row, str] = {}  # framed rows, rendered with escape sequences
-        self._drag_start: Cell | None = None  # set while the mouse button is down
+        self._drag_start: CellPosition | None = None  # set while the mouse button is down
         self._selection: Selection | None = None
 
     @property
-    def cells(self) -> int:
+    def content_width(self) -> int:
         """The width of the content area."""
         return max(0, self.outer_size.width - (2 if self.framed else 0))
 
     @property
-    def lines_free(self) -> int:
+    def content_height(self) -> int:
         """The height of the content area."""
         return max(0, self.outer_size.height - (2 if self.framed else 0))
 
@@ -120,7 +120,7 @@ class RowPane(Widget):
         self._theme_styles = theme_styles
         self.refresh()
 
-    def show(self, rows: Sequence[Row], head: Row = BLANK, foot: Row = BLANK, is_focused: bool = False) -> int:
+    def show(self, rows: Sequence[Row], head: Row = BLANK_ROW, foot: Row = BLANK_ROW, is_focused: bool = False) -> int:
         """Replace the pane's rows, and return the number of changed lines.
 
         `head` and `foot` go into the top and bottom border. `is_focused` highlights the border of the focused pane.
@@ -128,8 +128,8 @@ class RowPane(Widget):
         if self._drag_start is not None and self._selection is not None:
             return 0  # keep the content still during a mouse selection
         self._shown_size = self.outer_size
-        kept = list(rows[: self.lines_free])
-        lines = list(map(_legible, kept)) if not self.framed else self._in_frame(kept, head, foot, is_focused)
+        kept = list(rows[: self.content_height])
+        lines = list(map(make_row_printable, kept)) if not self.framed else self._in_frame(kept, head, foot, is_focused)
         width = self.outer_size.width
         old = self._rows
         self._rows = lines
@@ -137,7 +137,7 @@ class RowPane(Widget):
         if self._selection is not None and any(self._selection.columns_on_line(y) != (0, 0) for y in changed):
             self.deselect()  # the selected text has changed
         if changed and width:
-            self.refresh(*_regions(changed, width))
+            self.refresh(*_merge_into_regions(changed, width))
         return len(changed)
 
     def _in_frame(self, rows: list[Row], head: Row, foot: Row, is_focused: bool) -> list[Row]:
@@ -145,20 +145,22 @@ class RowPane(Widget):
         style = "frame.lit" if is_focused else "frame"
         edge = ("│", style)
         width = self.outer_size.width
-        available = self.lines_free
-        cells = self.cells
+        available = self.content_height
+        cells = self.content_width
         if width < 2 or self.outer_size.height < 2:
             return rows
-        rows += [BLANK] * (available - len(rows))
+        rows += [BLANK_ROW] * (available - len(rows))
         key = (width, style)
         cache = self._framed_rows if key == self._frame_key else {}
-        self._framed_rows = {row: cache.get(row) or (edge, *_fill_to_width(_legible(row), cells), edge) for row in rows}
+        self._framed_rows = {
+            row: cache.get(row) or (edge, *fill_to_width(make_row_printable(row), cells), edge) for row in rows
+        }
         self._frame_key = key
         body = [self._framed_rows[row] for row in rows]
-        return [_border_row("╭", "╮", head, (), width, style), *body, _border_row("╰", "╯", (), foot, width, style)]
+        return [border_row("╭", "╮", head, (), width, style), *body, border_row("╰", "╯", (), foot, width, style)]
 
     def refresh(self, *regions: Region, repaint: bool = True, layout: bool = False, recompose: bool = False) -> Self:
-        if not regions or len(self._strips) + len(self._escaped_rows) > STRIPS_MAX:
+        if not regions or len(self._strips) + len(self._escaped_rows) > CACHED_STRIPS_MAX:
             self._strips.clear()
             self._escaped_rows.clear()
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
@@ -175,7 +177,7 @@ class RowPane(Widget):
     def strips(self, lines: Collection[int]) -> list[Strip]:
         """Render whole lines as strips, using the cache."""
         width = self.outer_size.width
-        keys = [(self._rows[y] if y < len(self._rows) else BLANK, self._selected_columns(y)) for y in lines]
+        keys = [(self._rows[y] if y < len(self._rows) else BLANK_ROW, self._selected_columns(y)) for y in lines]
         missing = {
             key: y
             for key, y in zip(keys, lines, strict=True)
@@ -219,7 +221,7 @@ class RowPane(Widget):
         width = self.outer_size.width
         if y >= len(self._rows):
             return Strip.blank(width, sheet.base)
-        row = self._rows[y] if not self.plain else tuple((_ascii(text), name) for text, name in self._rows[y])
+        row = self._rows[y] if not self.plain else tuple((_to_ascii(text), name) for text, name in self._rows[y])
         segments = [Segment(text, sheet.style_of(text, name)) for text, name in row]
         is_padded = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
         strip = Strip(segments, width) if is_padded else Strip(segments).adjust_cell_length(width, sheet.base)
@@ -233,7 +235,7 @@ class RowPane(Widget):
     def text_rows(self) -> list[str]:
         """Return the displayed lines without styles."""
         rows = ["".join(text for text, _ in row) for row in self._rows]
-        return [_ascii(row) for row in rows] if self.plain else rows
+        return [_to_ascii(row) for row in rows] if self.plain else rows
 
     def cursor_position(self) -> Offset | None:
         """Return the screen position of the caret or of the selected row, if there is one."""
@@ -250,10 +252,10 @@ class RowPane(Widget):
 
     # ---- mouse input ------------------------------------------------------------------------------------------------
 
-    def _cell(self, event: events.MouseEvent) -> Cell:
+    def _cell(self, event: events.MouseEvent) -> CellPosition:
         edge = int(self.framed)
         line = min(max(event.y, edge), max(edge, self.outer_size.height - 1 - edge))
-        return Cell(line, min(max(event.x, edge), max(edge, self.outer_size.width - 1 - edge)))
+        return CellPosition(line, min(max(event.x, edge), max(edge, self.outer_size.width - 1 - edge)))
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
         self.deselect()
@@ -294,7 +296,7 @@ class RowPane(Widget):
         self.post_message(self.Wheeled(self.pane, -3))
 
 
-def _regions(lines: Sequence[int], width: int) -> Iterator[Region]:
+def _merge_into_regions(lines: Sequence[int], width: int) -> Iterator[Region]:
     """Merge adjacent lines into regions, because Textual iterates over the regions several times."""
     first = 0
     for index, y in enumerate(lines):
@@ -304,23 +306,23 @@ def _regions(lines: Sequence[int], width: int) -> Iterator[Region]:
 
 
 # ASCII forms of the glyphs in borders and key hints. `plain` translates the others.
-_EDGES = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
+_BORDER_ASCII_TRANSLATION = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
 
 
-def _ascii(text: str) -> str:
-    return text if text.isascii() else plain(text.translate(_EDGES), True)
+def _to_ascii(text: str) -> str:
+    return text if text.isascii() else translate_if_ascii(text.translate(_BORDER_ASCII_TRANSLATION), True)
 
 
-def legible(text: str) -> str:
+def make_printable(text: str) -> str:
     """Make control characters visible, and replace undecodable bytes (from file names) that Textual cannot write."""
     return text if text.isprintable() else mask_controls(text).encode(errors="replace").decode()
 
 
-def _legible(row: Row) -> Row:
+def make_row_printable(row: Row) -> Row:
     return (
         row
         if "".join([text for text, _ in row]).isprintable()
-        else tuple((legible(text), style) for text, style in row)
+        else tuple((make_printable(text), style) for text, style in row)
     )
 
 
@@ -329,7 +331,7 @@ def width_of(row: Row) -> int:
     return sum([len(text) if text.isascii() else cell_len(text) for text, _ in row])
 
 
-def _fill_to_width(row: Row, width: int) -> Row:
+def fill_to_width(row: Row, width: int) -> Row:
     """Pad or truncate a row to exactly `width` cells, so that the right border lines up."""
     missing = width - width_of(row)
     if missing == 0:
@@ -350,19 +352,19 @@ def _fill_to_width(row: Row, width: int) -> Row:
 
 
 @lru_cache(maxsize=64)
-def _border_row(left: str, right: str, head: Row, foot: Row, width: int, style: str) -> Row:
+def border_row(left_corner: str, right_corner: str, title: Row, footer: Row, width: int, style: str) -> Row:
     """Build a top or bottom border: `╭─ head ───── foot ─╮`."""
     available = width - 8
-    head = _clip_with_ellipsis(head, available)
-    foot = _clip_with_ellipsis(foot, available - width_of(head))
-    before: Row = (("─ ", style), *head, (" ", style)) if head else (("──", style),)
-    after: Row = ((" ", style), *foot, (" ─", style)) if foot else (("──", style),)
+    title = _clip_with_ellipsis(title, available)
+    footer = _clip_with_ellipsis(footer, available - width_of(title))
+    before: Row = (("─ ", style), *title, (" ", style)) if title else (("──", style),)
+    after: Row = ((" ", style), *footer, (" ─", style)) if footer else (("──", style),)
     line = width - 2 - width_of(before) - width_of(after)
-    return ((left, style), *before, ("─" * max(0, line), style), *after, (right, style))
+    return ((left_corner, style), *before, ("─" * max(0, line), style), *after, (right_corner, style))
 
 
-def _clip_with_ellipsis(row: Row, available: int) -> Row:
+def _clip_with_ellipsis(row: Row, max_width: int) -> Row:
     """Truncate a row with an ellipsis, so that a partial value is not mistaken for a complete one."""
-    if width_of(row) <= available or available < 1:
-        return row if available > 0 else ()
-    return (*_fill_to_width(row, available - 1), ("…", "dim"))
+    if width_of(row) <= max_width or max_width < 1:
+        return row if max_width > 0 else ()
+    return (*fill_to_width(row, max_width - 1), ("…", "dim"))

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from rich.cells import cell_len
 
 
-class Cell(NamedTuple):
+class CellPosition(NamedTuple):
     """A position in a pane. Cells sort in reading order."""
 
     line: int
@@ -18,8 +18,8 @@ class Cell(NamedTuple):
 class Selection(NamedTuple):
     """The cells from `first` to `last` inclusive, in either order. `left` and `right` bound the content area."""
 
-    first: Cell
-    last: Cell
+    first: CellPosition
+    last: CellPosition
     left: int
     right: int
 
@@ -36,17 +36,17 @@ class Selection(NamedTuple):
         """Return the selected text, without trailing spaces and common indentation."""
         top, bottom = sorted((self.first, self.last))
         first, *more = [
-            _slice_cells(row, *self.columns_on_line(line)).rstrip()
+            _slice_by_columns(row, *self.columns_on_line(line)).rstrip()
             for line, row in enumerate(rows)
             if top.line <= line <= bottom.line
         ] or [""]
-        before = _slice_cells(rows[top.line], self.left, top.column) if top.line < len(rows) else ""
+        before = _slice_by_columns(rows[top.line], self.left, top.column) if top.line < len(rows) else ""
         if before.strip():  # the selection starts mid-line, so dedent only the following lines
             return "\n".join((first, dedent("\n".join(more)))).strip("\n")
         return dedent("\n".join((before + first, *more))).strip("\n")
 
 
-def _slice_cells(text: str, start: int, end: int) -> str:
+def _slice_by_columns(text: str, start: int, end: int) -> str:
     if text.isascii():
         return text[start:end]
     kept = []

@@ -31,7 +31,7 @@ GREEN = "#00b98a"
 YELLOW = "#f0e442"
 VERMILION = "#ff7a33"
 PURPLE = "#d58fc0"
-ON_LIGHT = ("#0a6ea8", "#9a5b00", "#00714f", "#7a6a00", "#b13c00", "#8d3f74")
+HUES_ON_LIGHT = ("#0a6ea8", "#9a5b00", "#00714f", "#7a6a00", "#b13c00", "#8d3f74")
 
 # cividis (Nuñez, Anderton & Renslow 2018) in ten levels.
 CIVIDIS = ("#00224e", "#123570", "#3b496c", "#575d6d", "#707173", "#8a8678", "#a59c74", "#c3b369", "#e1cc55", "#fee838")
@@ -110,10 +110,10 @@ ANSI_DARK = Theme(
 )
 ANSI_LIGHT = Theme(
     name="ansi-light",
-    primary=ON_LIGHT[0],
-    warning=ON_LIGHT[1],
-    error=ON_LIGHT[4],
-    success=ON_LIGHT[2],
+    primary=HUES_ON_LIGHT[0],
+    warning=HUES_ON_LIGHT[1],
+    error=HUES_ON_LIGHT[4],
+    success=HUES_ON_LIGHT[2],
     foreground="#101010",
     background="#ffffff",
     surface="#f4f4f4",
@@ -147,7 +147,7 @@ class ThemeStyles:
     """The styles of one theme. Every style is layered on `base`, the default foreground and background."""
 
     def __init__(self, theme: Theme) -> None:
-        colours = _colours(theme)
+        colours = _resolve_colours(theme)
         self._background = colours["background"]
         self._light = not theme.dark
         self._suspicion_colours = _suspicion_colours(Color.parse(self._background), dark=theme.dark)
@@ -173,12 +173,14 @@ class ThemeStyles:
 
     def is_defined(self, name: str) -> bool:
         """Return whether every part of a style name is defined."""
-        return all(not part or part in self._names or _suspicion_levels(part) is not None for part in name.split("+"))
+        return all(
+            not part or part in self._names or _parse_suspicion_levels(part) is not None for part in name.split("+")
+        )
 
     def _build_style(self, name: str) -> Style:
         style = self.base
         for part in name.split("+"):
-            levels = _suspicion_levels(part)
+            levels = _parse_suspicion_levels(part)
             if levels is not None:
                 upper, lower = levels
                 background = self._suspicion_colours[lower] if lower >= 0 else self._background
@@ -187,7 +189,7 @@ class ThemeStyles:
                 style += Style.parse(self._names[part])
         return (
             style
-            if _suspicion_levels(name) is not None
+            if _parse_suspicion_levels(name) is not None
             else _with_contrast(style, _MIN_CONTRAST_OVERRIDES.get(name, MIN_CONTRAST))
         )
 
@@ -200,7 +202,7 @@ class ThemeStyles:
             """Blend from the background (0) to the foreground (1)."""
             return background.blend(foreground, share).hex6
 
-        hues = _hues(self._light)
+        hues = _hues_by_style_name(self._light)
         plain = {
             "dim": mixed(0.62),
             "faint": mixed(0.42),
@@ -230,18 +232,18 @@ class ThemeStyles:
             "badge.bad": f"bold {self._background} on {colours['error']}",
         }
         theme_hues = hues | _THEME_HUE_OVERRIDES.get(theme.name, {})
-        return {**plain, **{name: f"bold {hue}" if name in _BOLD else hue for name, hue in theme_hues.items()}}
+        return {**plain, **{name: f"bold {hue}" if name in _BOLD_STYLES else hue for name, hue in theme_hues.items()}}
 
 
-def find_theme(text: str, known: Collection[str]) -> str:
-    """Return the name in `known` that `text` spells, such as `Deuteranopia`. Raise `UsageError` if there is none."""
-    found = match_name(text, known)
+def find_theme(text: str, theme_names: Collection[str]) -> str:
+    """Return the entry of `theme_names` that `text` spells, such as `Deuteranopia`, or raise `UsageError`."""
+    found = match_name(text, theme_names)
     if found is None:
-        raise UsageError(f"unknown theme {text!r} (choose from {', '.join(sorted(known))})")
+        raise UsageError(f"unknown theme {text!r} (choose from {', '.join(sorted(theme_names))})")
     return found
 
 
-def _colours(theme: Theme) -> dict[str, str]:
+def _resolve_colours(theme: Theme) -> dict[str, str]:
     """Return the theme's colours as `#rrggbb`. Textual derives those that the theme omits."""
     result = theme.to_color_system().generate()
     return {
@@ -262,7 +264,7 @@ def _with_contrast(style: Style, min_contrast: float) -> Style:
     foreground, background = (Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
     return (
         style
-        if contrast(foreground, background) >= min_contrast
+        if contrast_ratio(foreground, background) >= min_contrast
         else style + Style(color=_blend_to_contrast(foreground, background, min_contrast).hex6)
     )
 
@@ -271,9 +273,9 @@ def _blend_to_contrast(colour: Color, background: Color, min_contrast: float) ->
     """Blend `colour` towards black or white just enough to reach a contrast of `min_contrast` with `background`."""
     black = Color.parse("#000000")
     white = Color.parse("#ffffff")
-    ends = (black, white) if _luminance(colour) < _luminance(background) else (white, black)
+    ends = (black, white) if _relative_luminance(colour) < _relative_luminance(background) else (white, black)
     steps = (Color.parse(colour.blend(end, step / 40).hex6) for end in ends for step in range(41))
-    return next(mixed for mixed in steps if contrast(mixed, background) >= min_contrast)
+    return next(mixed for mixed in steps if contrast_ratio(mixed, background) >= min_contrast)
 
 
 # The minimum contrast of each suspicion level. It rises with the level, and a suspected node is as readable as text.
@@ -286,18 +288,18 @@ def _suspicion_colours(background: Color, *, dark: bool) -> tuple[str, ...]:
     before = 1.0
     for colour, min_contrast in zip(CIVIDIS if dark else reversed(CIVIDIS), _CONTRAST_BY_LEVEL, strict=True):
         result = _blend_to_contrast(Color.parse(colour), background, max(min_contrast, before))
-        before = contrast(result, background)
+        before = contrast_ratio(result, background)
         levels.append(result.hex6)
     return tuple(levels)
 
 
-def contrast(one: Color, other: Color) -> float:
+def contrast_ratio(first: Color, second: Color) -> float:
     """Return the WCAG 2.1 contrast ratio, from 1 to 21."""
-    low, high = sorted((_luminance(one), _luminance(other)))
+    low, high = sorted((_relative_luminance(first), _relative_luminance(second)))
     return (high + 0.05) / (low + 0.05)
 
 
-def _luminance(colour: Color) -> float:
+def _relative_luminance(colour: Color) -> float:
     red, green, blue = (
         part / 12.92 if part <= 0.03928 else ((part + 0.055) / 1.055) ** 2.4 for part in colour.normalized
     )
@@ -305,12 +307,12 @@ def _luminance(colour: Color) -> float:
 
 
 # The most important styles are also bold.
-_BOLD = frozenset({"leader", "stale", "candidate", "dead", "bad", "commit"})
+_BOLD_STYLES = frozenset({"leader", "stale", "candidate", "dead", "bad", "commit"})
 
 
-def _hues(light: bool) -> dict[str, str]:
+def _hues_by_style_name(light: bool) -> dict[str, str]:
     sky, orange, green, yellow, vermilion, purple = (
-        ON_LIGHT if light else (SKY, ORANGE, GREEN, YELLOW, VERMILION, PURPLE)
+        HUES_ON_LIGHT if light else (SKY, ORANGE, GREEN, YELLOW, VERMILION, PURPLE)
     )
     grey = "#5a6068" if light else "#8b95a1"
     return {
@@ -343,7 +345,7 @@ def _hues(light: bool) -> dict[str, str]:
     }
 
 
-def _suspicion_levels(name: str) -> tuple[int, int] | None:
+def _parse_suspicion_levels(name: str) -> tuple[int, int] | None:
     """Parse `phi.7` as (7, -1), and `phi.3/7` as the levels of a cell's upper and lower half. Otherwise return None."""
     if not name.startswith("phi."):
         return None

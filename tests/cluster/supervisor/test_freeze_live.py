@@ -11,7 +11,7 @@ from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, RoleReported, SuspicionChanged
 from cluster.telemetry.roster import leader_of
 from tests.cluster.supervisor.labs import Labs
-from tui.widgets.drawing.node_glyphs import states_of
+from tui.widgets.drawing.node_glyphs import display_states
 
 pytestmark = pytest.mark.processes
 
@@ -55,13 +55,13 @@ async def test_freeze_on_election_shows_the_stale_and_the_new_leader(labs: Labs)
     leader = view.nodes[new].state
     assert leader is not None
     assert len(leader.progress) == 4, "the new leader reported its followers' progress before the freeze"
-    assert {node: state for node, state in states_of(view).items() if state in ("leader", "stale")} == {
+    assert {node: state for node, state in display_states(view).items() if state in ("leader", "stale")} == {
         new: "leader",
         old: "stale",
     }
     before = len(lab.heard)
     await lab.order("thaw")
-    await lab.until(lambda view: old not in [node for node, state in states_of(view).items() if state == "stale"])
+    await lab.until(lambda view: old not in [node for node, state in display_states(view).items() if state == "stale"])
     assert [event.role for event in lab.heard[before:] if isinstance(event, RoleReported) and event.node == old][
         :1
     ] == ["follower"]

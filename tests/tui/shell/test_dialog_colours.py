@@ -9,7 +9,7 @@ from tests.marks import exhaustive_except
 from tests.tui.builders import MODES, ui_state
 from tests.tui.running_app import dashboard, painted
 from tui.app import FaultlineApp
-from tui.widgets.themes import contrast
+from tui.widgets.themes import contrast_ratio
 
 
 def contrasts(app: FaultlineApp) -> dict[str, float]:
@@ -24,7 +24,7 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
                 and style.bgcolor is not None
             ):
                 assert not style.bgcolor.is_default, f"{text.strip()} uses the terminal's default background"
-                found[text.strip()] = contrast(
+                found[text.strip()] = contrast_ratio(
                     *(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
                 )
     return found

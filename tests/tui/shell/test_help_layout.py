@@ -14,7 +14,7 @@ from tui.modes.lab.panes.gossip.wave import CELL_GLYPHS
 from tui.shell import help_layout as help_pane
 from tui.shell.help_entries import help_entries
 from tui.state import Row, UiState
-from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 from tui.widgets.legend import Legend
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -58,7 +58,8 @@ def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None
 
 
 @pytest.mark.parametrize(
-    ("screen", "table"), [("gossip", CELL_GLYPHS), ("faults", FAULT_GLYPHS), ("live", SHAPES), ("raft", SHAPES)]
+    ("screen", "table"),
+    [("gossip", CELL_GLYPHS), ("faults", FAULT_GLYPHS), ("live", NODE_GLYPHS), ("raft", NODE_GLYPHS)],
 )
 def test_legend_has_every_glyph_of_the_pane_tables(screen: str, table: dict[str, tuple[str, str, str]]) -> None:
     for ascii in (False, True):
@@ -98,8 +99,8 @@ def test_wide_help_shows_the_legend_beside_the_keys() -> None:
 @pytest.mark.parametrize("width", [72, 111])
 def test_search_also_finds_symbols(width: int) -> None:
     text = joined_text(page(UiState(), width, "stale"))
-    assert SHAPES["stale"][0] in text
-    assert SHAPES["candidate"][0] not in text
+    assert NODE_GLYPHS["stale"][0] in text
+    assert NODE_GLYPHS["candidate"][0] not in text
 
 
 @pytest.mark.parametrize("width", [72, 111])

@@ -10,7 +10,7 @@ from cluster.telemetry.chapters import Chapter, LeaderSpan, Outline, Position, S
 from tests.tui.row_text import lines, style_of
 from tui.state import StatusText, UiState
 from tui.widgets.drawing.spans import width_of
-from tui.widgets.replay_bar import chapter_rows, timeline_rows
+from tui.widgets.replay_bar import render_chapter_summary, render_timeline
 
 PAUSED = UiState(mode="REPLAY", paused=True)
 CHAPTERS = (
@@ -30,17 +30,17 @@ def at(
 def line(position: Position, ui: UiState = PAUSED, cells: int = 51) -> str:
     """Return the timeline without the speed and the times."""
     times = " 0:00.0 / 0:50.0 "
-    (row,) = lines(timeline_rows(position, ui, cells + len(" ‖ 1× ") + len(times)))
+    (row,) = lines(render_timeline(position, ui, cells + len(" ‖ 1× ") + len(times)))
     return row[len(" ‖ 1× ") :][:cells]
 
 
 def test_timeline_shows_leader_terms_and_chapters() -> None:
     assert line(at(30)) == "▒▒1━━━━━━━━━━━━━━━━━┼▒2━━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌╌╌╌╌╌╌"
-    assert style_of(timeline_rows(at(30), PAUSED, 80), "✖") == "bad"
+    assert style_of(render_timeline(at(30), PAUSED, 80), "✖") == "bad"
 
 
 def test_timeline_has_an_ascii_form() -> None:
-    shown = lines(timeline_rows(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
+    shown = lines(render_timeline(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
     assert shown == [" = 1x %%1=================+%2=======O---------x---------- 0:30.0 / 0:50.0"]
 
 
@@ -48,7 +48,7 @@ def test_the_knob_goes_from_end_to_end() -> None:
     knobs = [line(at(seconds)).index("●") for seconds in (0, 25, 50)]
     assert knobs == [0, 25, 50]
     empty = Position(0, 0, 1, Outline(CHAPTERS[:1]))
-    assert "●" in lines(timeline_rows(empty, PAUSED, 60))[0], "an empty recording has a line, too"
+    assert "●" in lines(render_timeline(empty, PAUSED, 60))[0], "an empty recording has a line, too"
 
 
 def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
@@ -60,26 +60,28 @@ def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
 
 @pytest.mark.parametrize("width", [60, 80, 200])
 def test_timeline_fills_the_width(width: int) -> None:
-    assert [width_of(row) for row in timeline_rows(at(30), PAUSED, width)] == [width]
+    assert [width_of(row) for row in render_timeline(at(30), PAUSED, width)] == [width]
 
 
 def test_chapter_row_shows_the_current_and_next_chapter() -> None:
-    assert lines(chapter_rows(at(0), PAUSED, 120)) == [
+    assert lines(render_chapter_summary(at(0), PAUSED, 120)) == [
         " 1 of 3  5 nodes start; n1 leads term 1   n  n1 is killed; n2 leads term 2 after 2.0 s without a leader"
     ]
-    assert lines(chapter_rows(at(0), PAUSED, 80)) == [" 1 of 3  5 nodes start; n1 leads term 1   n  n1 is killed"]
-    assert lines(chapter_rows(at(25, 2), PAUSED, 60)) == [" 2 of 3  n1 is killed   n  acked is violated"]
-    assert lines(chapter_rows(at(50, 3), PAUSED, 60)) == [" 3 of 3  acked is violated"]
+    assert lines(render_chapter_summary(at(0), PAUSED, 80)) == [
+        " 1 of 3  5 nodes start; n1 leads term 1   n  n1 is killed"
+    ]
+    assert lines(render_chapter_summary(at(25, 2), PAUSED, 60)) == [" 2 of 3  n1 is killed   n  acked is violated"]
+    assert lines(render_chapter_summary(at(50, 3), PAUSED, 60)) == [" 3 of 3  acked is violated"]
 
 
 def test_stepped_event_replaces_the_chapter() -> None:
     ui = UiState(mode="REPLAY", paused=True, status=StatusText("event 3 of 99: vote given, n3"), filter="vote")
-    assert lines(chapter_rows(at(25, 2), ui, 80)) == [" 2 of 3  filter vote  event 3 of 99: vote given, n3"]
+    assert lines(render_chapter_summary(at(25, 2), ui, 80)) == [" 2 of 3  filter vote  event 3 of 99: vote given, n3"]
 
 
 def test_recording_without_faults_is_labelled() -> None:
     calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, is_uneventful=True))
-    assert lines(chapter_rows(calm, PAUSED, 80)) == [
+    assert lines(render_chapter_summary(calm, PAUSED, 80)) == [
         " 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"
     ]
 
@@ -102,4 +104,4 @@ def test_timeline_shows_search_matches() -> None:
 )
 def test_filter_match_count_is_shown(hits: SearchMatches | None, said: str) -> None:
     ui = UiState(mode="REPLAY", paused=True, filter="vote")
-    assert f"filter {said}n1 is killed" in lines(chapter_rows(replace(at(25, 2), hits=hits), ui, 120))[0]
+    assert f"filter {said}n1 is killed" in lines(render_chapter_summary(replace(at(25, 2), hits=hits), ui, 120))[0]

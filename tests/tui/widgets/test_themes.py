@@ -16,7 +16,7 @@ from tui.modes.lab.panes.status import status_rows
 from tui.shell.footer import key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState
 from tui.widgets.drawing.glyphs import STYLES
-from tui.widgets.themes import CIVIDIS, THEMES, ThemeStyles, contrast
+from tui.widgets.themes import CIVIDIS, THEMES, ThemeStyles, contrast_ratio
 
 ALL_THEMES = [*(BUILTIN_THEMES | {theme.name: theme for theme in THEMES}).values()]
 VIEWS: dict[str, ClusterView] = {
@@ -91,7 +91,7 @@ def test_every_theme_has_every_style(theme: Theme) -> None:
 def contrast_of(style: Style) -> float:
     assert style.color is not None
     assert style.bgcolor is not None
-    return contrast(*(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor)))
+    return contrast_ratio(*(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor)))
 
 
 def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str]:
@@ -139,15 +139,15 @@ def test_suspicion_contrast_rises_and_conviction_is_readable(theme: Theme) -> No
 
 
 def test_contrast_matches_wcag() -> None:
-    assert contrast(Color.parse("#ffffff"), Color.parse("#000000")) == pytest.approx(21.0)
-    assert contrast(Color.parse("#767676"), Color.parse("#ffffff")) == pytest.approx(4.54, abs=0.01)
+    assert contrast_ratio(Color.parse("#ffffff"), Color.parse("#000000")) == pytest.approx(21.0)
+    assert contrast_ratio(Color.parse("#767676"), Color.parse("#ffffff")) == pytest.approx(4.54, abs=0.01)
 
 
 @pytest.mark.parametrize("theme", THEMES, ids=lambda theme: theme.name)
 def test_good_and_bad_differ_in_brightness_or_blue(theme: Theme) -> None:
     sheet = ThemeStyles(theme)
     good, bad = (Color.parse(sheet.style(name).color.get_truecolor().hex) for name in ("good", "bad"))  # type: ignore[union-attr]
-    assert abs(good.b - bad.b) > 60 or contrast(good, bad) > 1.5
+    assert abs(good.b - bad.b) > 60 or contrast_ratio(good, bad) > 1.5
 
 
 @pytest.mark.parametrize("name", ["phi.10", "phi.x", "phi.3/", "phi./3", "no-such-name"])

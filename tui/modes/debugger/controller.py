@@ -201,7 +201,7 @@ class DebuggerController(Controller):
         """Select the clicked row of the diagram, and open it after a double click."""
         if click.pane == "diagram":
             for pane in self._dashboard.row_panes("diagram"):
-                self.point(click.line - 1, pane.lines_free)
+                self.point(click.line - 1, pane.content_height)
             if click.click_count == 2:
                 self._open()
 

@@ -62,20 +62,20 @@ class TimeScreen(ModeScreen):
         self.set_class(has_output, "-answers")
         return super().repaint(view, ui, position)
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the panes shown with the focused pane, `chosen`, on a small terminal.
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the panes shown with the `focused` pane on a small terminal.
 
         In a comparison, each branch's diagram is shown with the other one. Otherwise, the focused pane is shown alone.
         """
         pairs = {"diagram": ("other",), "other": ("diagram",)}
-        return pairs.get(chosen, ()) if self._compared is not None else ()
+        return pairs.get(focused, ()) if self._compared is not None else ()
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         roomy = self.has_class("-wide") or (self.has_class("-answers") and self._compared is None)
         below_lines = BELOW_LINES_ROOMY if roomy else BELOW_LINES
         self.query_one("#below").styles.height = "1fr" if self.single else below_lines
 
-    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         assert isinstance(view, DebugView)
         if pane in ("diagram", "other") and self._compared is not None:
             shown = self._compared[pane == "other"]
@@ -100,7 +100,7 @@ class TimeScreen(ModeScreen):
     def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
         line = self._find_widget("timeline")
         return super()._paint_bars(view, ui, position) + line.show(
-            self._painter.rows("time_line", view, ui, line.cells, 1)
+            self._painter.rows("time_line", view, ui, line.content_width, 1)
         )
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:

@@ -190,8 +190,8 @@ class DrillController(Controller):
         ui = self._store.ui
         name = self._dashboard.focused_pane()
         for row_pane in self._dashboard.row_panes(name):
-            lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), row_pane.cells, ALL_LINES)
-            self._store.dispatch(r.Scrolled(min(by, max(0, len(lines) - row_pane.lines_free) - ui.scroll)))
+            lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), row_pane.content_width, ALL_LINES)
+            self._store.dispatch(r.Scrolled(min(by, max(0, len(lines) - row_pane.content_height) - ui.scroll)))
 
     def jump_to_newest(self) -> None:
         """Select the last row. In the log of the newest batch, also resume following new lines."""

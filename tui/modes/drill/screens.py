@@ -89,44 +89,44 @@ class ConsoleScreen(ModeScreen):
 
     def _paint_side_pane(self, name: str, view: View, ui: UiState) -> int:
         widget = self._find_widget(name)
-        rows = self._painter.rows(name, view, ui, widget.cells, widget.lines_free)
+        rows = self._painter.rows(name, view, ui, widget.content_width, widget.content_height)
         return widget.show(
             rows, ((DIALOG_TITLES[name], "heading"),), ((f"{SIDE_PANES[name]} ", "key"), ("open", "dim"))
         )
 
-    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         """Label the log and process panes when they show an older batch, to explain why they do not update."""
         if pane not in ("log", "processes") or not self._older_batch_number:
             return ()
         back: Row = (("   esc ", "key"), (self._escape_hint, "dim")) if self._escape_hint else ()
         label: Row = ((f"  batch {self._older_batch_number}", "warn"),)
-        return (*label, *back) if width_of((*label, *back)) <= room else label
+        return (*label, *back) if width_of((*label, *back)) <= max_width else label
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the pane to show with the focused pane, `chosen`, on a small terminal.
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the pane to show with the `focused` pane on a small terminal.
 
         That is the log if the alerts have the focus, and otherwise the alerts. A dialog is shown alone.
         """
         if self._dialog:
             return ()
-        return ("log",) if chosen == "alerts" else ("alerts",)
+        return ("log",) if focused == "alerts" else ("alerts",)
 
     def item_count(self, view: View) -> int:
         """Return the number of extra lines that the ALERTS pane needs for hints and for further alerts."""
         assert isinstance(view, DrillView)
         return min(len(view.hints) + max(0, len(view.alerts) - 2), EXTRA_LINES_MAX)
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Set the heights of the ALERTS pane and of the row that contains it.
 
-        `nodes` is the number of extra lines. `stacked` is true if a small terminal shows two panes at once.
+        `item_count` is the number of extra lines. `stacked` is true if a small terminal shows two panes at once.
         """
-        small = ALERTS_HEIGHT_SMALL + nodes
+        small = ALERTS_HEIGHT_SMALL + item_count
         above = self.query_one("#above").styles
         page = self.query_one("#alerts").styles
         with_changes = self.query_one("#changes").has_class("-chosen")
         if not self.single:
-            above.height = ALERTS_HEIGHT_WIDE if self.has_class("-wide") else ALERTS_HEIGHT + nodes
+            above.height = ALERTS_HEIGHT_WIDE if self.has_class("-wide") else ALERTS_HEIGHT + item_count
             page.height = "1fr"
         else:
             above.height = small if stacked and not with_changes else "1fr"

@@ -255,7 +255,9 @@ class IncidentController(Controller):
         from tui.modes.incidents.panes import broken, differences, fixed, scrolling
 
         rows = {"broken": broken.rows, "canonical": fixed.rows, "differences": differences.rows}[name]
-        last = scrolling.last_offset(lambda at: rows(self._view, at, sizes[0].cells, sizes[0].lines_free), ui)
+        last = scrolling.last_offset(
+            lambda at: rows(self._view, at, sizes[0].content_width, sizes[0].content_height), ui
+        )
         offset = min(max(0, min(ui.scroll, last) + by), last)
         self._store.dispatch(r.Scrolled(offset - ui.scroll))
         return last > 0

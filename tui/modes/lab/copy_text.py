@@ -10,7 +10,7 @@ from tui.modes.lab.panes.folding import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
 from tui.shell.copying import COPY_LINES_MAX, COPY_WIDTH
 from tui.state import UiState
-from tui.widgets.drawing.spans import clock, text_of, window_around
+from tui.widgets.drawing.spans import format_clock, text_of, window_around
 
 
 def format_selected_row(pane: str, view: ClusterView, ui: UiState) -> str:
@@ -40,6 +40,5 @@ def format_events(view: ClusterView, ui: UiState, height: int) -> str:
 def _format_event(line: LineGroup, view: ClusterView) -> str:
     zero_us = view.lab.at_us if view.lab is not None else 0
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
-    return (
-        f"{clock(line.first_us, zero_us)}{hundredths} {','.join(line.nodes) or '-'} {line.kind} {line.text}{line.tail}"
-    )
+    timestamp = f"{format_clock(line.first_us, zero_us)}{hundredths}"
+    return f"{timestamp} {','.join(line.nodes) or '-'} {line.kind} {line.text}{line.tail}"

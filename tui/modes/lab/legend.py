@@ -6,8 +6,8 @@ from tui.modes.lab.panes.faults.fault_list import FAULT_GLYPHS
 from tui.modes.lab.panes.gossip import lag
 from tui.modes.lab.panes.gossip.wave import CELL_GLYPHS
 from tui.state import UiState
-from tui.widgets.drawing.node_glyphs import SHAPES
-from tui.widgets.legend import STATES, Legend, Symbol, symbols_from_table
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
+from tui.widgets.legend import NODE_STATE_MEANINGS, Legend, Symbol, symbols_from_table
 from tui.widgets.log_cells import COMMIT_MARK
 
 _RUMOUR_MEANINGS = {
@@ -40,8 +40,8 @@ _LAG_MEANINGS = {
 }
 _NODES_HEADING = "Nodes (symbol, state letter)"
 _NODE_SYMBOLS = [
-    Symbol(f"{glyph} {letter}", state, STATES[state], f"{plain} {letter}")
-    for state, (glyph, plain, letter) in SHAPES.items()
+    Symbol(f"{glyph} {letter}", state, NODE_STATE_MEANINGS[state], f"{plain} {letter}")
+    for state, (glyph, plain, letter) in NODE_GLYPHS.items()
 ]
 _CLUSTER_SYMBOLS = [
     Symbol("▸ •", "marked", "selected node, marked node", "> +"),

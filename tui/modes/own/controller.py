@@ -87,7 +87,7 @@ class OwnController(LabController):
 
     def _scroll_checker(self, by: int) -> None:
         for pane in self._dashboard.row_panes("checker"):
-            hidden = len(checker.all_rows(self._store.view, pane.cells)) - pane.lines_free
+            hidden = len(checker.all_rows(self._store.view, pane.content_width)) - pane.content_height
             self._set_state(checker_scroll=max(0, min(self._store.ui.of(OwnState).checker_scroll - by, hidden)))
 
     def _set_state(self, **fields: int) -> None:

@@ -14,7 +14,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.lab.panes.gossip.beliefs import live_set_count
-from tui.widgets.drawing.node_glyphs import states_of
+from tui.widgets.drawing.node_glyphs import display_states
 
 Condition = Callable[[ClusterView], bool]
 
@@ -37,13 +37,13 @@ def view_when(events: Iterable[Event], condition: Condition, delay_us: Micros = 
 
 def healthy(view: ClusterView) -> bool:
     """Check that all nodes are up, there is a leader, and the charts have enough samples."""
-    states = set(states_of(view).values())
+    states = set(display_states(view).values())
     return "leader" in states and states <= {"leader", "follower", "observer"} and len(view.series) >= 16
 
 
 def stale_leader(view: ClusterView) -> bool:
     """Check for a leader, a paused node, and a stale leader (a node that still claims to lead an older term)."""
-    return {"leader", "stale", "paused"} <= set(states_of(view).values())
+    return {"leader", "stale", "paused"} <= set(display_states(view).values())
 
 
 def has_conflicting_entries(view: ClusterView) -> bool:

@@ -1,6 +1,6 @@
 """Selects the visible part of a list that is too long for its pane, keeping the selected item in view.
 
-A *block* is one list item, rendered as one or more rows. `selected` is the index of the selected block.
+A *block* is one list item, rendered as one or more rows. `selected_index` is the index of the selected block.
 
 Invariant: if blocks are hidden, the last row says how many, and which key reaches them.
 """
@@ -14,22 +14,25 @@ from tui.state import Row
 from tui.widgets.drawing.spans import window_around
 
 
-def visible_blocks(blocks: Sequence[Sequence[Row]], selected: int, height: int) -> range:
-    """Return the indexes of as many complete blocks as fit in `height` rows. Block `selected` is always included."""
-    windows = (window_around(len(blocks), selected, count) for count in range(len(blocks), 0, -1))
+def visible_blocks(blocks: Sequence[Sequence[Row]], selected_index: int, height: int) -> range:
+    """Return the indexes of as many complete blocks as fit in `height` rows. The selected one is included."""
+    windows = (window_around(len(blocks), selected_index, count) for count in range(len(blocks), 0, -1))
     return next(
-        (window for window in windows if sum(len(blocks[i]) for i in window) <= height), range(selected, selected + 1)
+        (window for window in windows if sum(len(blocks[i]) for i in window) <= height),
+        range(selected_index, selected_index + 1),
     )
 
 
-def blocks_around(blocks: Sequence[Sequence[Row]], selected: int, height: int, key: str = "↑↓") -> list[Row]:
-    """Return the rows of the blocks that fit around block `selected` in `height` rows.
+def render_visible_blocks(
+    blocks: Sequence[Sequence[Row]], selected_index: int, height: int, scroll_keys: str = "↑↓"
+) -> list[Row]:
+    """Return the rows of the blocks that fit around the selected one in `height` rows.
 
-    If blocks are hidden, the last row counts them and shows `key`, the label of the keys that scroll the list.
+    If blocks are hidden, the last row counts them and shows `scroll_keys`, the label of the keys that scroll the list.
     """
     if sum(map(len, blocks)) <= height:
         return [*chain(*blocks)]
-    shown = visible_blocks(blocks, selected, height - 1)
+    shown = visible_blocks(blocks, selected_index, height - 1)
     hidden_counts = [
         f"{count} more {where}"
         for count, where in ((shown.start, "above"), (len(blocks) - shown.stop, "below"))
@@ -37,5 +40,5 @@ def blocks_around(blocks: Sequence[Sequence[Row]], selected: int, height: int, k
     ]
     return [
         *[*chain(*(blocks[i] for i in shown))][: max(1, height - 1)],
-        ((f"   {key} {', '.join(hidden_counts)}", "key"),),
+        ((f"   {scroll_keys} {', '.join(hidden_counts)}", "key"),),
     ]

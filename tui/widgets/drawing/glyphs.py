@@ -12,12 +12,12 @@ Two names can be combined, as in `leader+cursor`. The second is layered over the
 
 from __future__ import annotations
 
-from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 
 # The purpose of each style. Computed families: side.a … side.d, term.0 … term.5, phi.0 … phi.9, phi.<upper>/<lower>,
 # and detector.<name>.
 STYLES: dict[str, str] = {
-    **dict.fromkeys(SHAPES, "the state of a node"),
+    **dict.fromkeys(NODE_GLYPHS, "the state of a node"),
     "": "plain text",
     "dim": "secondary text: units, explanations",
     "faint": "minor details",
@@ -86,6 +86,6 @@ _ASCII_FALLBACKS = {
 _TRANSLATION = str.maketrans(_ASCII_FALLBACKS)
 
 
-def plain(text: str, ascii: bool) -> str:
+def translate_if_ascii(text: str, ascii: bool) -> str:
     """Translate glyphs to ASCII if `ascii` is set. The width is unchanged."""
     return text.translate(_TRANSLATION) if ascii else text

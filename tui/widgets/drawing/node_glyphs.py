@@ -13,8 +13,8 @@ from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import ClusterView, NodeView
 
-# state -> (shape, ASCII shape, letter)
-SHAPES = {
+# Maps a display state to (glyph, ASCII glyph, letter).
+NODE_GLYPHS = {
     "leader": ("★", "*", "L"),
     "follower": ("●", "o", "F"),
     "candidate": ("▲", "^", "C"),
@@ -25,18 +25,18 @@ SHAPES = {
     "observer": ("○", ".", "O"),
     "starting": ("◌", "?", "…"),
 }
-STATE_NAMES = {state: state for state in SHAPES} | {"stale": "stale leader", "dead": "down"}
+STATE_NAMES = {state: state for state in NODE_GLYPHS} | {"stale": "stale leader", "dead": "down"}
 
 
 @memoize_last
-def states_of(view: ClusterView) -> dict[NodeId, str]:
+def display_states(view: ClusterView) -> dict[NodeId, str]:
     """Return the display state of every node. The process state takes precedence over the role that it reported."""
     leader = current_leader(view)
     term = leader.term if leader is not None else 0
-    return {name: _state(node, term) for name, node in view.nodes.items()}
+    return {name: _display_state(node, term) for name, node in view.nodes.items()}
 
 
-def _state(node: NodeView, leading_term: int) -> str:
+def _display_state(node: NodeView, leading_term: int) -> str:
     if node.process == "down":
         return "dead"
     if node.process == "paused":
@@ -56,6 +56,6 @@ def state_name(node: NodeView, state: str) -> str:
     return STATE_NAMES[state]
 
 
-def shape(state: str, ascii: bool) -> str:
+def node_glyph(state: str, ascii: bool) -> str:
     """Return the glyph of a node state."""
-    return SHAPES[state][1 if ascii else 0]
+    return NODE_GLYPHS[state][1 if ascii else 0]

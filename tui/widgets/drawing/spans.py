@@ -1,6 +1,7 @@
-"""Helpers that clip, pad and wrap rows of styled text, and format durations, numbers and lists.
+"""Clips, pads and wraps rows of styled text, and formats durations, numbers and lists.
 
-They assume that every character is one cell wide, so that `len` gives the width. They do not depend on the cluster.
+A `Span` is a (text, style name) pair, and a `Row` is one screen line of spans. Widths are in terminal cells. Every
+character is assumed to be one cell wide, so that `len` gives the width.
 """
 
 from __future__ import annotations
@@ -15,9 +16,9 @@ from tui.state import Row, Span
 SECOND_US = 1_000_000
 ELLIPSIS = "…"
 _CLAUSE_END = re.compile(r"[:,;] | \(")
-_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines would be read as 4
+_SPACE_WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines would be read as 4
 # One ASCII character for each glyph that a pane may draw, so that widths are preserved.
-PLAIN = str.maketrans(
+ASCII_TRANSLATION = str.maketrans(
     "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",
     '-||.:--=->X/:%%########>*..--<>^v^""x~>upy*o^!=x.?@+>::%vcd:<:X+',
 )
@@ -49,14 +50,14 @@ def clip(row: Iterable[Span], width: int) -> Row:
     return tuple(kept)
 
 
-def truncate_at_clause(text: str, available: int) -> str:
+def truncate_at_clause(text: str, max_width: int) -> str:
     """Truncate text at the end of a clause, since half a number misleads. Without one, leave the text to `clip`."""
-    if len(text) <= available:
+    if len(text) <= max_width:
         return text
     ends = [
         match.start()
-        for match in _CLAUSE_END.finditer(text, 0, max(0, available))
-        if 2 * available // 3 <= match.start() <= available - 2
+        for match in _CLAUSE_END.finditer(text, 0, max(0, max_width))
+        if 2 * max_width // 3 <= match.start() <= max_width - 2
     ]
     return f"{text[: ends[-1]]} {ELLIPSIS}" if ends else text
 
@@ -66,7 +67,7 @@ def fit(rows: Sequence[Iterable[Span]], width: int, height: int, *, ascii: bool 
     shown = [clip(row, width) for row in rows[: max(0, height)]]
     if not ascii:
         return shown
-    return [tuple((text.translate(PLAIN), style) for text, style in row) for row in shown]
+    return [tuple((text.translate(ASCII_TRANSLATION), style) for text, style in row) for row in shown]
 
 
 def pad(spans: list[Span], column: int) -> None:
@@ -76,24 +77,24 @@ def pad(spans: list[Span], column: int) -> None:
 
 
 def wrap_to_rows(
-    text: str, width: int, style: str, lead: str = "", lead_style: str = "dim", lines_max: int = 3
+    text: str, width: int, style: str, prefix: str = "", prefix_style: str = "dim", lines_max: int = 3
 ) -> list[Row]:
-    """Wrap `text` after `lead` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
-    available = max(8, width - len(lead))
+    """Wrap `text` after `prefix` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
+    available = max(8, width - len(prefix))
     lines = _wrap_lines(text, available, lines_max)
-    first: Row = ((lead, lead_style), (lines[0], style))
-    return [first, *(((" " * len(lead), ""), (line, style)) for line in lines[1:])]
+    first: Row = ((prefix, prefix_style), (lines[0], style))
+    return [first, *(((" " * len(prefix), ""), (line, style)) for line in lines[1:])]
 
 
 @lru_cache(maxsize=512)  # wrapping is slow, and the same text is shown in many frames
-def _wrap_lines(text: str, available: int, lines_max: int) -> tuple[str, ...]:
-    joined = _WITHIN_NUMBER.sub("\N{NO-BREAK SPACE}", text)
-    lines = wrap_text(joined, available, max_lines=lines_max, placeholder=" " + ELLIPSIS)
+def _wrap_lines(text: str, width: int, lines_max: int) -> tuple[str, ...]:
+    joined = _SPACE_WITHIN_NUMBER.sub("\N{NO-BREAK SPACE}", text)
+    lines = wrap_text(joined, width, max_lines=lines_max, placeholder=" " + ELLIPSIS)
     return tuple(line.replace("\N{NO-BREAK SPACE}", " ") for line in lines) or ("",)
 
 
-def fit_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, note: str) -> list[Row]:
-    """Return the leading paragraphs that fit in `height` rows, then `note` if any are left out.
+def fit_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, overflow_note: str) -> list[Row]:
+    """Return the leading paragraphs that fit in `height` rows, then `overflow_note` if any are left out.
 
     Only the first paragraph may be truncated.
     """
@@ -106,7 +107,7 @@ def fit_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, note: str) 
         if len(kept) + len(paragraph) >= height:
             break
         kept += paragraph
-    return [*kept, ((note, "dim"),)][:height]
+    return [*kept, ((overflow_note, "dim"),)][:height]
 
 
 def pack_into_lines(entries: Iterable[str], width: int, separator: str = "  ") -> list[str]:
@@ -133,9 +134,9 @@ def duration(span_us: int) -> str:
     return f"{hours}:{minutes:02}:{seconds:02}" if hours else f"{minutes}:{seconds:02}"
 
 
-def clock(at_us: int, zero_us: int) -> str:
-    """Format the time since `zero_us`: `02:41.3`."""
-    tenths = max(0, at_us - zero_us) // 100_000
+def format_clock(at_us: int, start_us: int) -> str:
+    """Format the time since `start_us`: `02:41.3`."""
+    tenths = max(0, at_us - start_us) // 100_000
     minutes, tenths = divmod(tenths, 600)
     return f"{minutes:02}:{tenths // 10:02}.{tenths % 10}"
 
@@ -150,12 +151,12 @@ def group_digits(text: str) -> str:
     return format_number(int(text)) if text.isdecimal() else text
 
 
-def count(number: int, one: str, many: str = "") -> str:
+def count(number: int, singular: str, plural: str = "") -> str:
     """Format a number with its noun: `1 entry`, `2 entries`, `3 995 entries`."""
-    return f"{format_number(number)} {one if number == 1 else many or one + 's'}"
+    return f"{format_number(number)} {singular if number == 1 else plural or singular + 's'}"
 
 
-def times(number: int) -> str:
+def format_occurrences(number: int) -> str:
     """Format a number of occurrences: `once`, `10 times`, `3 995 times`."""
     return "once" if number == 1 else f"{format_number(number)} times"
 
@@ -169,24 +170,24 @@ def join_names(names: Sequence[str], max_names: int = 6) -> str:
     return f"{', '.join(names[:-1])} and {names[-1]}"
 
 
-def bar(share: float, cells: int, *, ascii: bool = False) -> str:
-    """Draw a bar of `cells` cells, filled to `share` (0 to 1) in eighths of a cell and padded with spaces."""
-    share = min(1.0, max(0.0, share))
+def draw_bar(fraction: float, width: int, *, ascii: bool = False) -> str:
+    """Draw a bar of `width` cells, filled to `fraction` (0 to 1) in eighths of a cell and padded with spaces."""
+    fraction = min(1.0, max(0.0, fraction))
     if ascii:
-        return ("#" * round(share * cells)).ljust(cells)
-    eighths = round(share * cells * 8)
-    if share > 0 and eighths == 0:
+        return ("#" * round(fraction * width)).ljust(width)
+    eighths = round(fraction * width * 8)
+    if fraction > 0 and eighths == 0:
         eighths = 1  # keep a nonzero share visible
     full, rest = divmod(eighths, 8)
-    return ("█" * full + (" ▏▎▍▌▋▊▉"[rest] if rest else "")).ljust(cells)
+    return ("█" * full + (" ▏▎▍▌▋▊▉"[rest] if rest else "")).ljust(width)
 
 
-def window_around(length: int, focus: int, available: int) -> range:
-    """Return at most `available` of `length` indexes, centred on `focus` as far as the ends allow."""
-    if length <= available or available <= 0:
-        return range(max(0, min(length, available)))
-    first = max(0, min(focus - available // 2, length - available))
-    return range(first, first + available)
+def window_around(item_count: int, focus_index: int, window_size: int) -> range:
+    """Return at most `window_size` of `item_count` indexes, centred on `focus_index` as far as the ends allow."""
+    if item_count <= window_size or window_size <= 0:
+        return range(max(0, min(item_count, window_size)))
+    first = max(0, min(focus_index - window_size // 2, item_count - window_size))
+    return range(first, first + window_size)
 
 
 def text_of(rows: list[Row]) -> str:

@@ -126,7 +126,7 @@ class Bench:
         return self._finished_run()[self.ui.pane - 1].name
 
     def row_panes(self, name: str) -> list[SimpleNamespace]:
-        return [SimpleNamespace(cells=78, lines_free=16)]  # a zoomed pane at 80x24
+        return [SimpleNamespace(cells=78, content_height=16)]  # a zoomed pane at 80x24
 
     def _finished_run(self) -> tuple[Pane, ...]:
         panes = PANES.get(self.ui.screen, LiveScreen.PANES)

@@ -15,7 +15,7 @@ from cluster.telemetry.quorum import (
 )
 from tests.tui import sample_raft_gossip as sample
 from tui.modes.lab.connectivity import has_quorum_contact
-from tui.widgets.drawing.node_glyphs import states_of
+from tui.widgets.drawing.node_glyphs import display_states
 
 
 def test_the_present_leader_is_that_of_the_highest_term() -> None:
@@ -52,7 +52,7 @@ def test_reach_counts_running_voters_in_both_directions() -> None:
 
 
 def test_states_put_the_process_before_the_role() -> None:
-    states = states_of(sample.split_brain())
+    states = display_states(sample.split_brain())
     assert states == {
         "n1": "follower",
         "n2": "follower",
@@ -67,10 +67,10 @@ def test_states_put_the_process_before_the_role() -> None:
         "n11": "paused",
         "n12": "dead",
     }
-    assert set(states_of(sample.fresh()).values()) == {"starting"}
+    assert set(display_states(sample.fresh()).values()) == {"starting"}
     view = sample.no_leader()
-    assert states_of(view)["n2"] == "candidate"
-    assert states_of(replace(view, nodes={})) == {}
+    assert display_states(view)["n2"] == "candidate"
+    assert display_states(replace(view, nodes={})) == {}
 
 
 def test_leader_of_a_large_lab_keeps_its_quorum_between_two_reports() -> None:

@@ -3,12 +3,12 @@ from __future__ import annotations
 import pytest
 
 from tui.widgets.drawing.spans import (
-    bar,
     clip,
-    clock,
     count,
+    draw_bar,
     duration,
     fit,
+    format_clock,
     join_names,
     truncate_at_clause,
     width_of,
@@ -42,7 +42,7 @@ def test_a_sentence_that_is_too_long_ends_with_a_whole_clause() -> None:
 
 
 def test_wrapped_text_has_a_hanging_indent_and_an_ellipsis() -> None:
-    rows = wrap_to_rows("one two three four five six seven", 14, "good", lead="why ", lines_max=2)
+    rows = wrap_to_rows("one two three four five six seven", 14, "good", prefix="why ", lines_max=2)
     assert ["".join(text for text, _ in row) for row in rows] == ["why one two", "    three …"]
     assert all(width_of(row) <= 14 for row in rows)
 
@@ -65,8 +65,8 @@ def test_durations(span_us: int, text: str) -> None:
 
 
 def test_clock_is_relative_to_the_start() -> None:
-    assert clock(166_380_000, 5_000_000) == "02:41.3"
-    assert clock(4_000_000, 5_000_000) == "00:00.0"
+    assert format_clock(166_380_000, 5_000_000) == "02:41.3"
+    assert format_clock(4_000_000, 5_000_000) == "00:00.0"
 
 
 def test_lists_and_counts_are_english() -> None:
@@ -80,11 +80,11 @@ def test_lists_and_counts_are_english() -> None:
 
 
 def test_bar_shows_a_small_nonzero_share() -> None:
-    assert bar(0, 4) == "    "
-    assert bar(0.001, 4) == "▏   "
-    assert bar(0.5, 4) == "██  "
-    assert bar(7, 4) == "████"
-    assert bar(0.5, 4, ascii=True) == "##  "
+    assert draw_bar(0, 4) == "    "
+    assert draw_bar(0.001, 4) == "▏   "
+    assert draw_bar(0.5, 4) == "██  "
+    assert draw_bar(7, 4) == "████"
+    assert draw_bar(0.5, 4, ascii=True) == "##  "
 
 
 def test_window_contains_the_focus() -> None:

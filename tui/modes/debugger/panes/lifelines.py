@@ -15,7 +15,7 @@ from cluster.causes.participants import is_node, participant_number
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId
 from tui.state import Span
-from tui.widgets.drawing.node_glyphs import shape
+from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.log_cells import term_style
 
 LINES = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
@@ -144,7 +144,9 @@ def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: b
         state = node_at_step(trace, node, step)
         traced = trace.gap_at(node, step) is None
         glyph, style = (
-            (shape(state.state, ascii), state.state) if traced or state.state in ("dead", "paused") else ("?", "dim")
+            (node_glyph(state.state, ascii), state.state)
+            if traced or state.state in ("dead", "paused")
+            else ("?", "dim")
         )
         term = state.term if traced else "?"
         if trace.protocols.is_observed:

@@ -55,7 +55,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     else:
         text = "Starting the run."
     return fit(
-        wrap_to_rows(notice or text, width - 2, "warn" if notice else "text", lead=" ", lines_max=max(1, height)),
+        wrap_to_rows(notice or text, width - 2, "warn" if notice else "text", prefix=" ", lines_max=max(1, height)),
         width,
         height,
         ascii=ui.ascii,

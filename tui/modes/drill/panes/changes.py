@@ -10,7 +10,7 @@ from tui.modes.drill.panes.rendering import format_minutes, is_focused, overflow
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 
@@ -34,7 +34,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     blocks = [
         _lines(view, change, width, is_selected=focused and i == selected) for i, change in enumerate(view.changes)
     ]
-    return fit(blocks_around(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii)
+    return fit(
+        render_visible_blocks(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii
+    )
 
 
 def _lines(view: DrillView, change: Change, width: int, *, is_selected: bool) -> list[Row]:

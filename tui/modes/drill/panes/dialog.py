@@ -14,7 +14,7 @@ from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import count, fit, width_of, wrap_to_rows
 
 CHOICE_LETTERS = "ABCDEFGH"
@@ -43,9 +43,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
                 _diagnosis_rows(view, i, width, is_selected=i == state.dialog_index)
                 for i in range(len(view.root_causes))
             ]
-            shown = [*blocks_around(root_causes, max(0, state.dialog_index), height - len(below)), *below]
+            shown = [*render_visible_blocks(root_causes, max(0, state.dialog_index), height - len(below)), *below]
         case "mitigate":
-            shown = blocks_around(
+            shown = render_visible_blocks(
                 [
                     _setting_rows(setting, state, width, is_selected=i == state.dialog_index)
                     for i, setting in enumerate(view.settings)
@@ -60,12 +60,12 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         case "severity":
             shown = [(), *_severity_rows(view, state, width)]
         case "service":
-            shown = blocks_around(
+            shown = render_visible_blocks(
                 service.blocks(view, width), min(state.dialog_index, len(view.service.components)), height
             )
         case "pins":
             selected = min(state.dialog_index, max(0, len(view.pins) - 1))
-            shown = blocks_around(pins.blocks(view, width, selected), selected, height)
+            shown = render_visible_blocks(pins.blocks(view, width, selected), selected, height)
         case _:
             shown = []
     return fit(shown, width, height, ascii=ui.ascii)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 NO_PINS = "No pins. Press e on a log line to pin it."
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(blocks_around(blocks(view, width), 0, height, "p"), width, height, ascii=ui.ascii)
+    return fit(render_visible_blocks(blocks(view, width), 0, height, "p"), width, height, ascii=ui.ascii)
 
 
 def blocks(view: DrillView, width: int, selected: int = -1) -> list[list[Row]]:

@@ -11,7 +11,7 @@ from tui.modes.drill.panes.rendering import is_focused, overflow_key, selected_n
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, pad
 
 # Where each column starts, in cells from the left edge of the pane.
@@ -45,7 +45,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         for i, process in enumerate(observed)
     ]
     return fit(
-        [head, *blocks_around(blocks, selected if focused else 0, height - 1, overflow_key(ui, "processes"))],
+        [head, *render_visible_blocks(blocks, selected if focused else 0, height - 1, overflow_key(ui, "processes"))],
         width,
         height,
         ascii=ui.ascii,

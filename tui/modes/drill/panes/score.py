@@ -5,7 +5,7 @@ from __future__ import annotations
 from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import DrillView, LostPoints, ScorePart
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import bar, fit, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import draw_bar, fit, width_of, wrap_to_rows
 
 BAR_CELLS = 8
 BARS_MIN_WIDTH = 70  # minimum pane width
@@ -40,7 +40,7 @@ def _part_rows(part: ScorePart, name_cells: int, width: int, *, ascii: bool) -> 
     style = "good" if part.points == part.max_points else "text" if part.points else "bad"
     lead: Row = ((f" {part.name:<{name_cells}}", "text"), (f"{part.points:>4g} of {part.max_points:<3}", style))
     if width >= BARS_MIN_WIDTH:
-        lead = (*lead, (bar(part.points / part.max_points, BAR_CELLS, ascii=ascii), style), ("  ", ""))
+        lead = (*lead, (draw_bar(part.points / part.max_points, BAR_CELLS, ascii=ascii), style), ("  ", ""))
     room = width - width_of(lead)
     if room < min(REASON_CELLS_MIN, len(part.reason)):
         return [lead, *wrap_to_rows(part.reason, width - 1, "dim", "   ", lines_max=REASON_LINES_MAX)]

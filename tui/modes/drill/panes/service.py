@@ -5,7 +5,7 @@ from __future__ import annotations
 from scenarios.drill.overview import describe_component
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
-from tui.widgets.drawing.blocks import blocks_around
+from tui.widgets.drawing.blocks import render_visible_blocks
 from tui.widgets.drawing.spans import fit, wrap_to_rows
 
 PARAGRAPH_LINES_MAX = 8
@@ -13,7 +13,7 @@ NO_COMPONENTS = "The service is starting. Its components appear here in a few se
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(blocks_around(blocks(view, width), 0, height, "o"), width, height, ascii=ui.ascii)
+    return fit(render_visible_blocks(blocks(view, width), 0, height, "o"), width, height, ascii=ui.ascii)
 
 
 def blocks(view: DrillView, width: int) -> list[list[Row]]:

@@ -28,7 +28,7 @@ from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentDetails, IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit, format_number, join_names
-from tui.widgets.narration import wrapped_sentence
+from tui.widgets.narration import wrap_narration
 
 Sentence = tuple[str, str]  # text and style
 UNMET_CONDITIONS_MAX = 2  # coverage conditions to name; the rest are counted
@@ -48,7 +48,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     )
     if frozen_run is not None and ui.screen == "run":
         return fit(manual_prompt.rows(view, frozen_run, width), width, height, ascii=ui.ascii)
-    return fit(wrapped_sentence(*sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
+    return fit(wrap_narration(*sentence(view, ui), ui, width, height), width, height, ascii=ui.ascii)
 
 
 def sentence(view: IncidentView, ui: UiState) -> Sentence:

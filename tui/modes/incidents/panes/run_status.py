@@ -12,7 +12,7 @@ from typing import NamedTuple
 from scenarios.watch.run_view import ObservedFault, ObservedProcess, RunView
 from tui.modes.incidents.view import IncidentView
 from tui.state import Span
-from tui.widgets.drawing.node_glyphs import SHAPES
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS
 from tui.widgets.drawing.spans import count, format_number
 
 VERDICT_STYLES = {"FAIL": "bad", "PASS": "good", "VACUOUS": "warn", "ERROR": "bad"}
@@ -120,7 +120,7 @@ def display_state(process: ObservedProcess, run: RunView) -> str:
 def process_glyph(process: ObservedProcess, run: RunView, *, ascii: bool) -> Span:
     """Return the glyph and style for a process's state."""
     node_state = _NODE_STATE_SHOWN[display_state(process, run)]
-    shape, plain, _ = SHAPES[node_state]
+    shape, plain, _ = NODE_GLYPHS[node_state]
     return plain if ascii else shape, node_state
 
 

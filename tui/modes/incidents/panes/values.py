@@ -16,7 +16,7 @@ from __future__ import annotations
 from scenarios.spec.view import Column, parse_show
 from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
-from tui.widgets.drawing.spans import bar
+from tui.widgets.drawing.spans import draw_bar
 
 GAUGE_CELLS = 10
 CAUSED_BY_FAULT = ("▒", "warn")
@@ -66,4 +66,4 @@ def value_with_gauge(column: Column, value: object) -> str:
     """Format a value, with an aligned bar if the column defines a gauge maximum."""
     if not column.gauge or not isinstance(value, int | float):
         return format_cell(value)
-    return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {bar(value / column.gauge, GAUGE_CELLS)}"
+    return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {draw_bar(value / column.gauge, GAUGE_CELLS)}"

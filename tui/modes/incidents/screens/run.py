@@ -95,13 +95,13 @@ class RunScreen(ModeScreen):
         assert isinstance(view, IncidentView)
         return max((len(run.processes) + min(3, len(run.faults)) for run in view.runs.values()), default=0)
 
-    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         """Return a pane's subtitle: a key hint, the timeline's legend, or a run's settings with changed ones first."""
         assert isinstance(view, IncidentView)
         if pane == "differences":
             return (("   enter ", "key"), ("all rows", "dim"))
         if pane == "incident_timeline":
-            return legend(room, ascii=self._ascii)
+            return legend(max_width, ascii=self._ascii)
         if pane not in SIDES:
             return ()
         settings = sorted(notable_settings(view, pane), key=lambda setting: not setting.is_changed)
@@ -110,24 +110,24 @@ class RunScreen(ModeScreen):
             for name, value, is_changed in settings
         )
         labels = (("  earlier run", "warn"), *labels) if view.is_from_earlier_session(pane) else labels
-        return parts_that_fit(labels, room)
+        return parts_that_fit(labels, max_width)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)
         return incident_status_rows(view, ui, width)
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the panes to show with the focused pane, `chosen`, on a small terminal. `nodes` is the lane count."""
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the panes to show with the `focused` pane on a small terminal. `item_count` is the lane count."""
         free_lines = self.size.height - FRAME_LINES - TIMELINE_LINES_MAX_STACKED
         pairs = {"toggles": ("incident_verdict",), "incident_verdict": ("toggles",)}
-        if chosen in ("broken", "canonical"):
-            return ("incident_timeline",) if nodes and free_lines >= RUN_PANEL_LINES_MIN else ()
-        return pairs.get(chosen, ())
+        if focused in ("broken", "canonical"):
+            return ("incident_timeline",) if item_count and free_lines >= RUN_PANEL_LINES_MIN else ()
+        return pairs.get(focused, ())
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Set the sizes of the timeline, settings and verdict panes. The run panels get the remaining space.
 
-        `nodes` is the number of timeline lanes. `stacked` is true if a small terminal shows two panes at once.
+        `item_count` is the number of timeline lanes. `stacked` is true if a small terminal shows two panes at once.
         """
         self.query_one("#toggles").styles.width = (
             "1fr" if self.single else min(self._settings_width, self.size.width * 3 // 5)
@@ -137,10 +137,10 @@ class RunScreen(ModeScreen):
         if not self.single:
             below_lines = BOTTOM_PANES_LINES_WIDE if self.has_class("-wide") else BOTTOM_PANES_LINES
             available = max(TIMELINE_LINES_MIN, self.size.height - FRAME_LINES - below_lines - self._comparison_lines)
-            timeline.height = self._timeline_lines(nodes, available if self._comparison_lines else 0)
+            timeline.height = self._timeline_lines(item_count, available if self._comparison_lines else 0)
             below.height = below_lines
         else:
-            timeline.height = min(TIMELINE_LINES_MAX_STACKED, self._timeline_lines(nodes)) if stacked else "1fr"
+            timeline.height = min(TIMELINE_LINES_MAX_STACKED, self._timeline_lines(item_count)) if stacked else "1fr"
             below.height = "1fr"
 
     def _timeline_lines(self, lanes: int, available: int = 0) -> int:

@@ -9,7 +9,7 @@ from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup
 from tui.modes.lab.panes.log_lines import filtered_lines, selected_index, server_name_width
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import ELLIPSIS, clip, clock, fit, truncate_at_clause, width_of, window_around
+from tui.widgets.drawing.spans import ELLIPSIS, clip, fit, format_clock, truncate_at_clause, width_of, window_around
 
 LINES_PER_EVENT_MAX = 4
 # With fewer cells than this beside its time, node and kind, an event's text is truncated instead of wrapped.
@@ -80,7 +80,7 @@ def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, is_sel
     style_suffix = "+cursor" if is_selected else ""
     head: Row = (
         ("▸" if is_selected else " ", "cursor" if is_selected else "axis"),
-        (f"{clock(line.first_us, zero_us)}{hundredths} ", f"axis{style_suffix}"),
+        (f"{format_clock(line.first_us, zero_us)}{hundredths} ", f"axis{style_suffix}"),
         (line.who.ljust(node_cells), f"dim{style_suffix}"),
         (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "") + style_suffix),
     )

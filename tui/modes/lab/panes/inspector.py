@@ -20,8 +20,8 @@ from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import group_lines
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape, state_name, states_of
-from tui.widgets.drawing.spans import clip, clock, count, duration, fit, join_names, width_of, wrap_to_rows
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph, state_name
+from tui.widgets.drawing.spans import clip, count, duration, fit, format_clock, join_names, width_of, wrap_to_rows
 from tui.widgets.log_cells import first_overwritten_index
 
 LABEL_CELLS = 11
@@ -71,9 +71,9 @@ def _join_columns(left: list[Row], right: list[Row], half: int) -> list[Row]:
 
 
 def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
-    state = states_of(view)[node.node]
+    state = display_states(view)[node.node]
     letter = side_letter(node.side)
-    spans: list[Span] = [(f"{shape(state, ui.ascii)} {node.node} ", state), (state_name(node, state), state)]
+    spans: list[Span] = [(f"{node_glyph(state, ui.ascii)} {node.node} ", state), (state_name(node, state), state)]
     if is_partitioned(view):
         spans.append((f"  side {letter}", f"side.{letter.lower()}"))
     if node.node not in voters_of(view):
@@ -83,7 +83,7 @@ def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
 
 def _labelled_rows(label: str, text: str, width: int, style: str = "") -> list[Row]:
     """Return a label and its text, wrapped to at most three rows."""
-    return wrap_to_rows(text, width, style, lead=f"{label:<{LABEL_CELLS}}", lead_style="axis", lines_max=3)
+    return wrap_to_rows(text, width, style, prefix=f"{label:<{LABEL_CELLS}}", prefix_style="axis", lines_max=3)
 
 
 # ---- facts --------------------------------------------------------------------------------------------------------
@@ -221,7 +221,7 @@ def _peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     own_beliefs = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
     rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
-    states = states_of(view)
+    states = display_states(view)
     inspected = node.node
     lines: list[Row] = [
         (
@@ -233,7 +233,7 @@ def _peer_rows(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
     ]
     for name in sorted_by_number(other for other in view.nodes if other != node.node):
         peer_belief = _belief_about(view, name, inspected)
-        spans: list[Span] = [(f"{shape(states[name], ui.ascii)} {name:<5}", states[name])]
+        spans: list[Span] = [(f"{node_glyph(states[name], ui.ascii)} {name:<5}", states[name])]
         spans += [_phi(peer_belief, 8), _phi(own_beliefs.get(name), 9)]
         own_belief = own_beliefs.get(name)
         left = own_belief.countdown_us if own_belief is not None and own_belief.alive else -1
@@ -286,7 +286,7 @@ def _event_rows(view: ClusterView, node: NodeView, width: int) -> list[Row]:
             else ""
         )
         kind = (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "dim"))
-        time_text = f"{clock(line.first_us, zero_us)} "
-        first, *rest = wrap_to_rows(prefix + line.text + line.tail, width, "", lead=time_text + kind[0])
+        time_text = f"{format_clock(line.first_us, zero_us)} "
+        first, *rest = wrap_to_rows(prefix + line.text + line.tail, width, "", prefix=time_text + kind[0])
         lines += [((time_text, "dim"), kind, first[1]), *rest]
     return lines if len(lines) > 1 else []

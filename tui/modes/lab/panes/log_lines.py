@@ -10,7 +10,7 @@ from cluster.telemetry.view import ClusterView, LogLine, display_tag
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.state import LabState
 from tui.state import UiState
-from tui.widgets.drawing.spans import clock
+from tui.widgets.drawing.spans import format_clock
 
 # (start time, index among the lines with that time). A key stays valid while new events arrive.
 LineKey = tuple[Micros, int]
@@ -32,7 +32,7 @@ def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
 
     def matches(line: LogLine) -> bool:
         tags = f"{line.kind} {display_tag(line.kind)}"
-        text = f"{clock(line.at_us, zero_us)} {line.node} {tags} {line.text} #{line.fault}".lower()
+        text = f"{format_clock(line.at_us, zero_us)} {line.node} {tags} {line.text} #{line.fault}".lower()
         return all(word in text for word in words)
 
     return matches

@@ -32,9 +32,9 @@ from cluster.telemetry.violation_text import describe_check
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.recent_events import describe_recent_leader_change
 from tui.state import Row, UiState
-from tui.widgets.drawing.node_glyphs import states_of
+from tui.widgets.drawing.node_glyphs import display_states
 from tui.widgets.drawing.spans import count, fit, join_names
-from tui.widgets.narration import wrapped_sentence
+from tui.widgets.narration import wrap_narration
 
 # (text, style)
 Sentence = tuple[str, str]
@@ -105,12 +105,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     (text, style), hint = sentence_and_hint(view)
     if hint is not None and hint.key and (hint.is_read_only or not ui.observer):
         text = f"{text} {hint.key}"
-    rows = wrapped_sentence(text, style, ui, width, height)
+    rows = wrap_narration(text, style, ui, width, height)
     if ui.presenting and (
         recent := describe_recent_leader_change(view)
     ):  # the status row, which normally has this, shows the pressed keys
         forms = [
-            wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height)
+            wrap_narration(f"Just now: {text}.", "accent", ui, width, height)
             for text in (recent, describe_recent_leader_change(view, brief=True))
         ]
         rows += next((form for form in forms if len(rows) + len(form) <= height), [])
@@ -245,7 +245,7 @@ def _no_write_commits(view: ClusterView) -> Sentence | None:
 
 def _stale_leader(view: ClusterView) -> Sentence | None:
     """Report a leader that has not yet seen the newer term."""
-    stale = [node for node, state in states_of(view).items() if state == "stale"]
+    stale = [node for node, state in display_states(view).items() if state == "stale"]
     if not stale:
         return None
     node = view.nodes[stale[0]]
@@ -466,13 +466,13 @@ def _describe_leader(view: ClusterView) -> str:
     """Describe the current leader and any stale leaders."""
     leader = current_leader(view)
     if leader is None:
-        candidates = [node for node, state in states_of(view).items() if state == "candidate"]
+        candidates = [node for node, state in display_states(view).items() if state == "candidate"]
         return f"No leader{f': {join_names(candidates)} is requesting votes' if len(candidates) == 1 else ''}."
     node = leader.node
     term = leader.term
     if view.nodes[node].process == "paused":
         return f"Leader {node} (term {term}) is paused."
-    stale = [name for name, state in states_of(view).items() if state == "stale"]
+    stale = [name for name, state in display_states(view).items() if state == "stale"]
     if stale:
         unaware = f"{join_names(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
         return f"{join_names([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."

@@ -22,7 +22,7 @@ from tui.modes.lab.panes.detector.description import describe_chart
 from tui.modes.lab.panes.detector.pair import NodePair, default_observer, notable_pair
 from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import sentence_and_hint
-from tui.widgets.drawing.node_glyphs import state_name, states_of
+from tui.widgets.drawing.node_glyphs import display_states, state_name
 from tui.widgets.drawing.spans import count, duration, join_names
 
 EVENTS_MAX = 12
@@ -116,7 +116,7 @@ def nodes(view: ClusterView) -> list[str]:
 def node(view: ClusterView, name: NodeId) -> str:
     """Describe a node's role, progress and problems."""
     node_view = view.nodes[name]
-    state = states_of(view)[name]
+    state = display_states(view)[name]
     report = node_view.state
     side = f", on side {side_letter(node_view.side)}" if is_partitioned(view) else ""
     voter_note = "" if name in voters_of(view) else ", non-voting"

@@ -11,7 +11,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.suspicion import current_reports, most_suspected
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import fit, width_of
 
 # The style of each quorum status.
@@ -21,7 +21,7 @@ SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the summary row: the status and nodes of each partition side, then the metrics that fit."""
-    states = states_of(view)
+    states = display_states(view)
     spans: list[Span] = [(" ", "")]
     for number, (side, quorum) in enumerate(
         zip(view.sides or (tuple(view.nodes),), quorum_statuses(view), strict=True)
@@ -54,7 +54,7 @@ def _side_spans(
     )
     spans.append((" [", "faint"))
     order = [n for n in side if n in voters] + [n for n in side if n not in voters]
-    spans += [(shape(states[node], ui.ascii), states[node]) for node in order if node in states]
+    spans += [(node_glyph(states[node], ui.ascii), states[node]) for node in order if node in states]
     return [*spans, ("]", "faint")]
 
 

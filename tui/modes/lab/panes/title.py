@@ -10,7 +10,7 @@ from cluster.core.types import SECOND, Micros
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import clock, count, duration, fit, width_of
+from tui.widgets.drawing.spans import count, duration, fit, format_clock, width_of
 from tui.widgets.tabs import tab_spans, waiting_badge
 
 
@@ -85,7 +85,7 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
 
 def _mode_spans(view: ClusterView, ui: UiState) -> list[Span]:
     start_us = view.lab.at_us if view.lab else 0
-    time_text = f"t+{clock(view.now_us, start_us)}"
+    time_text = f"t+{format_clock(view.now_us, start_us)}"
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
         speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
         lab_status = (

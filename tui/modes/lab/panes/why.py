@@ -41,7 +41,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     for question, *answers in blocks(view):
         gap: list[Row] = [(("", ""),)] if paragraphs and height > 12 else []
         paragraphs.append([*gap, *wrap_to_rows(question[0], width, question[1], lines_max=3 if answers else 5)])
-        paragraphs += [wrap_to_rows(text, width, style, lead="  ", lines_max=4) for text, style in answers]
+        paragraphs += [wrap_to_rows(text, width, style, prefix="  ", lines_max=4) for text, style in answers]
     return fit(fit_paragraphs(paragraphs, height, "  … more"), width, height, ascii=ui.ascii)
 
 

@@ -17,9 +17,9 @@ class FaultsScreen(LabScreen):
             yield self.framed("faultlist")
             yield self.framed("journal")
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the IDs of the panes shown with the `focused` pane on a small terminal.
 
         The journal is shown below the fault list.
         """
-        return ("journal",) if chosen == "faultlist" else ()
+        return ("journal",) if focused == "faultlist" else ()

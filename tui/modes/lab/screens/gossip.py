@@ -28,16 +28,16 @@ class GossipScreen(LabScreen):
             yield self.framed("lag")
             yield self.framed("bands")
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the IDs of the panes shown with the `focused` pane on a small terminal.
 
         The GOSSIP and LIVENESS panes are shown together if both fit.
         """
         free_lines = self.size.height - FRAME_LINES - WAVE_LINES_STACKED
         pair = {"wave": ("beliefs",), "beliefs": ("wave",)}
-        return pair.get(chosen, ()) if free_lines >= BELIEFS_LINES_MIN else ()
+        return pair.get(focused, ()) if free_lines >= BELIEFS_LINES_MIN else ()
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Give the GOSSIP pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
         wave = self.query_one("#wave").styles
         if stacked:

@@ -79,22 +79,22 @@ class LiveScreen(LabScreen):
             self._node_table_lines = lines
             self.query_one("#nodes").styles.height = lines or "1fr"
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the IDs of the panes shown with the `focused` pane on a small terminal.
 
-        The events are shown below the node table if they fit. `nodes` is the number of nodes.
+        The events are shown below the node table if they fit. `item_count` is the number of nodes.
         """
-        free_lines = self.size.height - FRAME_LINES - _table_lines(nodes)
-        return ("events",) if chosen == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
+        free_lines = self.size.height - FRAME_LINES - _table_lines(item_count)
+        return ("events",) if focused == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Size the φ matrix and the node table, and show the gossip summary if it fits."""
-        self.query_one("#phi").styles.width = "1fr" if self.single else _phi_cells(nodes, self.size.width)
+        self.query_one("#phi").styles.width = "1fr" if self.single else _phi_cells(item_count, self.size.width)
         self.set_class(self._has_room_for_spread(), "-spread", update=False)
         self._fit_node_table()
         above = self.query_one("#above").styles
         if stacked:
-            above.height = _table_lines(nodes)
+            above.height = _table_lines(item_count)
         else:
             above.clear_rule("height")
 

@@ -38,14 +38,14 @@ class RaftScreen(LabScreen):
             yield self.framed("why")
             yield self.framed("events")
 
-    def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Return the IDs of the panes shown with the focused pane, `chosen`, on a small terminal.
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
+        """Return the IDs of the panes shown with the `focused` pane on a small terminal.
 
         LEADERS is shown with a focused REPLICATION or WHY pane, and WHY with a focused LEADERS pane.
         """
-        return ("why",) if chosen == "ribbon" else ("ribbon",) if chosen in ("progress", "why") else ()
+        return ("why",) if focused == "ribbon" else ("ribbon",) if focused in ("progress", "why") else ()
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Give the LEADERS pane a fixed height if `stacked`, that is, if a small terminal shows two panes."""
         ribbon = self.query_one("#ribbon").styles
         if stacked:

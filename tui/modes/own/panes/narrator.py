@@ -12,7 +12,7 @@ from tui.modes.own.panes.nodes import UNREAD_WARNING_US
 from tui.modes.own.view import describe_verdict, find_leader
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, format_number, join_names
-from tui.widgets.narration import wrapped_sentence
+from tui.widgets.narration import wrap_narration
 
 _TIMELINE_STEP = "Press 4 to trace the messages."
 
@@ -33,8 +33,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def narration_rows(narration: Narration, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the fact, and the next step in a row of its own, so that long evidence cannot displace it."""
     if not narration.next_step or (narration.is_command and ui.observer):
-        return fit(wrapped_sentence(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
-    fact = wrapped_sentence(narration.text, narration.style, ui, width, height - 1)
+        return fit(wrap_narration(narration.text, narration.style, ui, width, height), width, height, ascii=ui.ascii)
+    fact = wrap_narration(narration.text, narration.style, ui, width, height - 1)
     return fit([*fact, ((f" {narration.next_step}", "text"),)], width, height, ascii=ui.ascii)
 
 

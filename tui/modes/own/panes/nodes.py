@@ -13,7 +13,7 @@ from tui.modes.lab.panes.live.nodes import order
 from tui.modes.lab.state import LabState
 from tui.modes.own.view import node_state, term_led, traffic_of
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape
+from tui.widgets.drawing.node_glyphs import node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
 
 # Input that has been unread for this long means that the node is not reading.
@@ -115,7 +115,7 @@ def _node_row(view: ClusterView, ui: UiState, name: NodeId, columns: list[Column
         (("+" if ui.ascii else "•") if name in selection.marked else " ", "marked"),
         (name.ljust(4), "title"),
         (f" {side_letter(node.side)} " if is_partitioned(view) else "   ", f"side.{'abcd'[node.side % 4]}"),
-        (f"{shape(state, ui.ascii)} {describe_state(view, name)[:_STATE_CELLS]:<{_STATE_CELLS}}", state),
+        (f"{node_glyph(state, ui.ascii)} {describe_state(view, name)[:_STATE_CELLS]:<{_STATE_CELLS}}", state),
     ]
     for column in columns:
         text, style = column.format_value(node, traffic)

@@ -8,7 +8,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.modes.own.state import OwnState
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clock, fit
+from tui.widgets.drawing.spans import fit, format_clock
 
 _TIME_CELLS = 9
 
@@ -51,7 +51,7 @@ def line_rows(line: StderrLine, zero_us: Micros, width: int) -> list[Row]:
     """
     text = line.text.expandtabs(4)
     cells = max(1, width - _TIME_CELLS)
-    time = f" {clock(line.at_us, zero_us)} "
+    time = f" {format_clock(line.at_us, zero_us)} "
     return [
         ((" " * _TIME_CELLS if start else time, "axis"), (text[start : start + cells], "text"))
         for start in range(0, max(1, len(text)), cells)

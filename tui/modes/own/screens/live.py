@@ -43,7 +43,7 @@ class OwnLiveScreen(LabScreen):
         self._ui = ui
         return super().repaint(view, ui, position)
 
-    def title_suffix(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, max_width: int) -> Row:
         if pane == "links":
             return (("  messages per second, from row to column", "dim"),)
         if pane != "stderr":
@@ -52,17 +52,17 @@ class OwnLiveScreen(LabScreen):
         assert isinstance(view, ClusterView)
         return ((f"  {view.name_of(self._ui.of(LabState).cursor)}", "accent"), *scrolled)
 
-    def companions(self, focused: str, nodes: int) -> tuple[str, ...]:
+    def secondary_panes(self, focused: str, item_count: int) -> tuple[str, ...]:
         """Return the IDs of the panes shown with the focused pane on a small terminal.
 
-        The events are shown below the node table if they fit. `nodes` is the number of nodes.
+        The events are shown below the node table if they fit. `item_count` is the number of nodes.
         """
-        free_lines = self.size.height - FRAME_LINES - nodes - _TABLE_FRAME_LINES
+        free_lines = self.size.height - FRAME_LINES - item_count - _TABLE_FRAME_LINES
         return ("events",) if focused == "nodes" and free_lines >= EVENTS_LINES_MIN else ()
 
-    def fit_panes(self, nodes: int, *, stacked: bool) -> None:
+    def fit_panes(self, item_count: int, *, stacked: bool) -> None:
         """Give the node table one line per node, as far as the links still fit below it."""
-        table_lines = nodes + _TABLE_FRAME_LINES
+        table_lines = item_count + _TABLE_FRAME_LINES
         upper_lines = (self.size.height - FRAME_LINES) * 3 // 5
         table = self.query_one("#nodes").styles
         table.height = "1fr" if self.single else min(table_lines, upper_lines - _LINKS_LINES_MIN)

@@ -14,7 +14,7 @@ from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
 from tests.tui.row_text import lines
 from tui.modes.lab.panes import narrator, title
-from tui.widgets.drawing.node_glyphs import states_of
+from tui.widgets.drawing.node_glyphs import display_states
 
 PANES = (
     *("nodes", "phi", "topology", "events", "metrics", "lanes", "ribbon", "progress", "why"),
@@ -35,7 +35,7 @@ def test_panes_do_not_change_while_frozen(view: ClusterView) -> None:
 @pytest.mark.parametrize("view", SAMPLES)
 def test_no_node_looks_silent_or_paused_after_resume(view: ClusterView) -> None:
     on = views.released(views.stopped(view))
-    assert (states_of(on), on.frozen, on.freeze_duration_us) == (states_of(view), False, 0)
+    assert (display_states(on), on.frozen, on.freeze_duration_us) == (display_states(view), False, 0)
     ages = {name: view.now_us - node.state.at_us for name, node in view.nodes.items() if node.state is not None}
     assert {
         name: on.now_us - node.state.at_us for name, node in on.nodes.items() if node.state is not None
@@ -52,15 +52,15 @@ def test_pause_faults_apply_while_frozen() -> None:
     view = views.stopped(
         views.build(views.ClusterSpec(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),)))
     )
-    assert states_of(view)["n2"] == "paused"
+    assert display_states(view)["n2"] == "paused"
     at_us = view.latest_event_us
     more = e.FaultBegan(at_us, 19, "pause", "pause n1", "pause n1", ("n1",), 0, "you")
     view = fold_all(view, [more, e.FaultEnded(at_us, 18, "healed", "")])
-    assert {node: state for node, state in states_of(view).items() if node in ("n1", "n2")} == {
+    assert {node: state for node, state in display_states(view).items() if node in ("n1", "n2")} == {
         "n1": "paused",
         "n2": "follower",
     }
-    assert states_of(views.released(view))["n1"] == "paused"
+    assert display_states(views.released(view))["n1"] == "paused"
 
 
 def test_pending_writes_do_not_age_while_frozen() -> None:

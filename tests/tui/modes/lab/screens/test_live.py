@@ -34,7 +34,7 @@ async def test_gossip_summary_is_shown_if_it_fits(view: ClusterView, size: tuple
         assert summary.display is shown
         assert ("spread" in [pane.name for pane in screen.shown_panes()]) is shown
         if shown:
-            assert nodes.lines_free >= 1 + len(view.nodes) + len(view.sides)
+            assert nodes.content_height >= 1 + len(view.nodes) + len(view.sides)
             assert summary.region.y == nodes.region.bottom
         else:
             assert nodes.region.height == screen.query_one("#above").region.height

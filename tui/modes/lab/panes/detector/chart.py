@@ -106,7 +106,7 @@ def time_axis(now_us: Micros, span_us: Micros, width: int) -> TimeAxis:
 
 
 def _notice(text: str, ui: UiState, width: int, height: int) -> list[Row]:
-    return fit(wrap_to_rows(text, width - 1, "dim", lead=" "), width, height, ascii=ui.ascii)
+    return fit(wrap_to_rows(text, width - 1, "dim", prefix=" "), width, height, ascii=ui.ascii)
 
 
 def _lay_out(height: int, footer_rows: int) -> _Layout:

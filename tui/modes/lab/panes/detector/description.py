@@ -19,7 +19,7 @@ from tui.modes.lab.panes.detector.pair import FOLLOW_US, NodePair, selected_pair
 from tui.modes.lab.panes.detector.silences import PairHistory, Silence, build_history, outage_during
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import duration, fit
-from tui.widgets.narration import wrapped_sentence
+from tui.widgets.narration import wrap_narration
 
 # The detectors in the order in which they convict with the default settings.
 DETECTOR_ORDER = ("akka", "normal", "timeout", "cassandra")
@@ -34,7 +34,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         silence = latest_long_silence(history, since_us)
         if silence is not None:
             text = describe_silence(history, pair, silence)
-            return fit(wrapped_sentence(text, "warn", ui, width, height), width, height)
+            return fit(wrap_narration(text, "warn", ui, width, height), width, height)
     return narrator.rows(view, ui, width, height)
 
 

@@ -12,7 +12,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes.detector.pair import NodePair, selected_pair
 from tui.modes.lab.panes.pulse import phi_text
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import duration, fit, window_around
 
 STATISTICS_HEIGHT_MIN = 12
@@ -53,7 +53,7 @@ def _statistics_rows(view: ClusterView, pair: NodePair) -> list[Row]:
 
 
 def _node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, belief: Belief | None) -> Row:
-    state = states_of(view)[node]
+    state = display_states(view)[node]
     is_selected = node == pair.peer
     value: Span
     if node == pair.observer:
@@ -65,4 +65,4 @@ def _node_row(view: ClusterView, ui: UiState, pair: NodePair, node: NodeId, beli
     else:
         value = (f"{phi_text(belief.phi_tenths):>4} suspected", "bad")
     style = "cursor" if is_selected else ""
-    return (("▸" if is_selected else " ", style), (shape(state, ui.ascii), state), (f" {node:<3}", style), value)
+    return (("▸" if is_selected else " ", style), (node_glyph(state, ui.ascii), state), (f" {node:<3}", style), value)

@@ -9,7 +9,7 @@ from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrap_to_rows
+from tui.widgets.drawing.spans import count, draw_bar, duration, fit, format_clock, window_around, wrap_to_rows
 
 # kind -> (shape, ASCII shape, style)
 FAULT_GLYPHS = {
@@ -76,7 +76,7 @@ def _row(view: ClusterView, ui: UiState, fault: FaultBegan, selected: bool, widt
     left = remaining_us(view, fault)
     if fault.until_us and width >= 100:
         total_us = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
-        right.append((bar(left / total_us, BAR_CELLS, ascii=ui.ascii) + " ", style))
+        right.append((draw_bar(left / total_us, BAR_CELLS, ascii=ui.ascii) + " ", style))
     elif width >= 100:
         right.append((" " * (BAR_CELLS + 1), ""))
     right.append(
@@ -110,7 +110,7 @@ def _details(view: ClusterView, number: int, width: int) -> list[Row]:
     )
     affected = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
     text = f"{affected}{entered_as}. {_how_it_ends(view, fault)}"
-    return wrap_to_rows(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)
+    return wrap_to_rows(text, width, "dim", prefix="        ", lines_max=DETAIL_ROWS_MAX)
 
 
 def _how_it_ends(view: ClusterView, fault: FaultBegan) -> str:
@@ -134,7 +134,7 @@ def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Ro
     fault = past.fault
     shape, plain, _ = FAULT_GLYPHS.get(fault.kind, ("!", "!", "warn"))
     zero_us = view.lab.at_us if view.lab is not None else 0
-    ended = f"{display_end_reason(past.reason)} at {clock(past.ended_us, zero_us)}"
+    ended = f"{display_end_reason(past.reason)} at {format_clock(past.ended_us, zero_us)}"
     tail = f"{ended} after {duration(past.ended_us - fault.at_us)}"
     residue = f", {past.residue}" if past.residue else ""
     # Truncate the command rather than the outcome: the fault id leads to the full command.

@@ -10,7 +10,7 @@ from tui.modes.lab.panes.events import KIND_STYLES
 from tui.modes.lab.panes.folding import LineGroup
 from tui.modes.lab.panes.log_lines import filtered_lines, selected_index, server_name_width
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip, clock, count, fit, format_number, join_names, width_of, wrap_to_rows
+from tui.widgets.drawing.spans import clip, count, fit, format_clock, format_number, join_names, width_of, wrap_to_rows
 
 LINES_PER_ENTRY_MAX = 3
 NAMES_MAX = 6
@@ -74,7 +74,7 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
 
 def _entry(group: LineGroup, zero_us: int, width: int, node_width: int) -> list[Row]:
     style = KIND_STYLES.get(group.kind, "dim")
-    lead = f"{clock(group.first_us, zero_us)} {group.who or '–':<{node_width}} "
+    lead = f"{format_clock(group.first_us, zero_us)} {group.who or '–':<{node_width}} "
     edge = (" ", "")
     kind = f"{display_tag(group.kind):<8}"
     full_text = group.text + group.tail
@@ -119,7 +119,7 @@ def _last_response(view: ClusterView, width: int) -> list[Row]:
         f"{display_command(view.last_command)} → {view.last_answer or 'done'}",
         width,
         style,
-        lead=" : ",
-        lead_style="key",
+        prefix=" : ",
+        prefix_style="key",
         lines_max=2,
     )

@@ -15,9 +15,9 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import sorted_by_side
 from tui.modes.lab.panes.gossip.columns import SIDE_SEPARATOR, cell_text, columns, heading, merge_spans, nodes_by_column
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, fit, join_names, wrap_to_rows
-from tui.widgets.log_cells import TERM_STYLES
+from tui.widgets.log_cells import TERM_STYLE_COUNT
 
 LETTERS = "abcdefghijklmnopqrstuvwxyz"
 LABEL_CELLS = 7  # width of the row label, in cells
@@ -69,7 +69,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def _letter_rows(view: ClusterView, ui: UiState, letter: dict[NodeId, str], width: int) -> list[list[Span]]:
     """Return the node headings and a row with each node's band letter. `%` marks a column of mixed bands."""
     layout = columns(view, sorted_by_side(view, view.nodes), max(4, width - LABEL_CELLS))
-    states = states_of(view)
+    states = display_states(view)
     cells: list[Span] = []
     for index, side in enumerate(nodes_by_column(layout)):
         if index:
@@ -77,8 +77,8 @@ def _letter_rows(view: ClusterView, ui: UiState, letter: dict[NodeId, str], widt
         for nodes in side:
             letters = {letter.get(node, "") for node in nodes}
             only = next(iter(letters)) if len(letters) == 1 else "%"
-            style = f"term.{LETTERS.index(only) % TERM_STYLES}" if only in letter.values() else "faint"
-            text = only or shape(states[nodes[0]], ui.ascii)
+            style = f"term.{LETTERS.index(only) % TERM_STYLE_COUNT}" if only in letter.values() else "faint"
+            text = only or node_glyph(states[nodes[0]], ui.ascii)
             cells.append((cell_text(text, layout.cells), style if only else states[nodes[0]]))
     return [*heading(layout, LABEL_CELLS), [("view".ljust(LABEL_CELLS), "axis"), *merge_spans(cells)]]
 
@@ -93,5 +93,5 @@ def _describe_band(letter: str, index: int, band: Band, all_nodes: set[NodeId], 
         predicate = f"{verb} {len(band.live)} of {len(all_nodes)} alive; missing {join_names(missing, max_names)}"
     text = f"{join_names(band.members, max_names)} {predicate}"
     return wrap_to_rows(
-        text, width, "" if missing else "dim", lead=f"{letter} ", lead_style=f"term.{index % TERM_STYLES}"
+        text, width, "" if missing else "dim", prefix=f"{letter} ", prefix_style=f"term.{index % TERM_STYLE_COUNT}"
     )

@@ -14,7 +14,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
-from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, fit, fit_paragraphs, join_names, window_around, wrap_to_rows
 
 
@@ -105,10 +105,10 @@ def _describe_group(view: ClusterView, ui: UiState, group: list[PeerViews], widt
         parts.append(
             f"seen alive by {join_names(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}"
         )
-    state = states_of(view)[first.subject] if len(group) == 1 else ""
-    lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{shape(state, ui.ascii)} " if state else "  ")
+    state = display_states(view)[first.subject] if len(group) == 1 else ""
+    lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{node_glyph(state, ui.ascii)} " if state else "  ")
     text = f"{names} ({_actual_state(view, first.subject)}): {', '.join(parts)}"
-    return wrap_to_rows(text, width, _style(view, first), lead=lead, lead_style=state or "title")
+    return wrap_to_rows(text, width, _style(view, first), prefix=lead, prefix_style=state or "title")
 
 
 def _heading(view: ClusterView, all_views: list[PeerViews], width: int) -> list[Row]:

@@ -11,7 +11,7 @@ from tui.modes.lab.panes.gossip.beliefs import live_set_count
 from tui.modes.lab.panes.gossip.lag import WARN_HEARTBEATS, largest_lag
 from tui.modes.lab.panes.gossip.wave import Wave, build_wave
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import bar, count, duration, fit, join_names, wrap_to_rows
+from tui.widgets.drawing.spans import count, draw_bar, duration, fit, join_names, wrap_to_rows
 
 LABEL_CELLS = 12
 BAR_CELLS_MIN = 5
@@ -63,7 +63,7 @@ def _rumour_rows(view: ClusterView, ui: UiState, wave: Wave, width: int, height:
         reached += f" in {duration(max(report.at_us for report in rumor.learned) - rumor.began_us)}"
     lines = [_labelled_row("rumor", (f"from {rumor.origin}: ", ""), (reached, "warn" if missing else "good"))]
     footer = (
-        wrap_to_rows(join_names(missing), width, "warn", lead=" waiting".ljust(LABEL_CELLS), lines_max=1)
+        wrap_to_rows(join_names(missing), width, "warn", prefix=" waiting".ljust(LABEL_CELLS), lines_max=1)
         if missing
         else []
     )
@@ -85,5 +85,5 @@ def _round_row(view: ClusterView, ui: UiState, wave: Wave, number: int, cells: i
     if LABEL_CELLS + cells + len(progress) + len(names) > width:
         names = f"+{len(new)}"
     return _labelled_row(
-        f" round {number}", (bar(reached / total, cells, ascii=ui.ascii), "accent"), (progress, ""), (names, "dim")
+        f" round {number}", (draw_bar(reached / total, cells, ascii=ui.ascii), "accent"), (progress, ""), (names, "dim")
     )

@@ -27,7 +27,7 @@ from tui.modes.lab.panes.gossip.columns import (
 from tui.modes.lab.panes.gossip.epidemic import expected_spread, min_push_rounds
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import bar, count, duration, fit, join_names, wrap_to_rows
+from tui.widgets.drawing.spans import count, draw_bar, duration, fit, join_names, wrap_to_rows
 
 ROUND_LABEL_CELLS = 7  # width of the round column, in cells
 # state of a cell -> (shape, ASCII shape, style)
@@ -195,7 +195,7 @@ def _bar_with_expectation(
     curve = expected_spread(nodes, wave.fanout)
     expected_count = curve[min(number, len(curve) - 1)]
     cells = min(20, max_cells - 2)
-    text = bar(informed / nodes, cells, ascii=ui.ascii)
+    text = draw_bar(informed / nodes, cells, ascii=ui.ascii)
     mark = min(cells - 1, round(expected_count / nodes * cells))
     style = "good" if informed >= int(expected_count) else "warn"
     spans: list[Span] = [("  ", ""), (text[:mark], style)]

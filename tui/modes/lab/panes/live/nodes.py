@@ -19,7 +19,7 @@ from tui.modes.lab.panes.pulse import QUORUM_STYLES, phi_text, side_style
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, current_reports, phi_tenths
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import SHAPES, shape, state_name, states_of
+from tui.widgets.drawing.node_glyphs import NODE_GLYPHS, display_states, node_glyph, state_name
 from tui.widgets.drawing.spans import clip, duration, fit, width_of, window_around
 
 # The heading, width and priority of each column. The highest numbers are dropped first.
@@ -146,7 +146,7 @@ def _body(
     spell_roles: bool,
 ) -> list[tuple[NodeId, Row]]:
     state = ui.of(LabState)
-    states = states_of(view)
+    states = display_states(view)
     suspicion = suspicions(view)
     highest_commit = max((_commit(node) for node in view.nodes.values()), default=0)
     leader = current_leader(view)
@@ -248,12 +248,12 @@ def _row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...
     mark = ("+" if inputs.ascii else "•") if inputs.marked else " "
     dimmed = node.process != "up"
     cells = _cells(node, inputs)
-    glyph = shape(inputs.state, inputs.ascii)
+    glyph = node_glyph(inputs.state, inputs.ascii)
     full_name = state_name(node, inputs.state)
     role = (
         f" {glyph} {SHORT_ROLES.get(full_name, full_name)}"
         if inputs.spell_roles
-        else f"{glyph}{SHAPES[inputs.state][2]}"
+        else f"{glyph}{NODE_GLYPHS[inputs.state][2]}"
     )
     spans: list[Span] = [
         (pointer, "cursor" if inputs.is_selected else ""),

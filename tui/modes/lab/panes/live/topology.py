@@ -14,7 +14,7 @@ from tui.modes.lab.panes.pulse import QUORUM_STYLES, side_style
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.canvas import Canvas, Point
-from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import fit, pack_into_lines
 
 LINKED_NODES_MAX = 16  # with more nodes, the link lines would hide them
@@ -29,7 +29,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     notes = _notes(view, ui, width)[: max(0, height - 4)]
     canvas = Canvas(width, height - 1 - len(notes))
     sides = [side for side in view.sides if side] or [tuple(view.nodes)]
-    states = states_of(view)
+    states = display_states(view)
     positions = _place_nodes(ui, sides, canvas)
     _draw_links(view, ui, canvas, positions, states)
     for number in range(1, len(sides)):
@@ -124,7 +124,7 @@ def _draw_node(
     """Draw a node's glyph at `position`, followed by its name."""
     lab_state = ui.of(LabState)
     x = min(position[0], canvas.width - (1 if numbers_only else 1 + len(node)))
-    canvas.put(x, position[1], shape(state, ui.ascii), state)
+    canvas.put(x, position[1], node_glyph(state, ui.ascii), state)
     if node == lab_state.cursor:
         style = "cursor"
     elif node in lab_state.marked:

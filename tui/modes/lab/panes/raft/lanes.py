@@ -19,9 +19,9 @@ from cluster.telemetry.view import ClusterView, NodeView
 from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter, time_in_process_state
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape, states_of
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
 from tui.widgets.drawing.spans import count, duration, fit, width_of, window_around
-from tui.widgets.log_cells import COMMIT_MARK, entry_spans, first_overwritten_index, term_style
+from tui.widgets.log_cells import COMMIT_MARK, first_overwritten_index, render_entries, term_style
 
 AXIS_STEP = 10
 VISIBLE_ENTRIES_MIN = 4  # a lane with fewer visible entries, none committed, shows its tail instead
@@ -73,7 +73,7 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
     last = max(newest - ui.scroll, min(newest, cells - 1))
     needed = last + 2 - cells  # one cell more for the commit mark
     first = 1 if needed <= 1 else -(-(needed - 1) // AXIS_STEP) * AXIS_STEP + 1
-    return _Layout(left, cells, first, columns, states_of(view), current_leader(view), _progress(view, voters))
+    return _Layout(left, cells, first, columns, display_states(view), current_leader(view), _progress(view, voters))
 
 
 def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
@@ -161,7 +161,7 @@ def _lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list
     else:
         overwritten_from = first_overwritten_index(state, layout.leader)
         used = width_of(spans)
-        for text, style in entry_spans(state, layout.first, layout.cells, overwritten_from, ascii=ui.ascii):
+        for text, style in render_entries(state, layout.first, layout.cells, overwritten_from, ascii=ui.ascii):
             spans.append((text[: max(0, layout.left + layout.cells - used)], style))
             used += len(text)
     if layout.columns:
@@ -180,7 +180,7 @@ def _log_tail(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
     if layout.cells < TAIL_CELLS + len(where) + 3:
         return [(f"←{where}"[: layout.cells], "dim")]
     first = max(1, state.last_index - TAIL_CELLS + 1)
-    entries = entry_spans(state, first, TAIL_CELLS + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
+    entries = render_entries(state, first, TAIL_CELLS + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
     return [("← ", "dim"), *entries, (where, "dim")]
 
 
@@ -200,7 +200,7 @@ def _lane_label(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout)
         letter = side_letter(node.side)
         spans.append((f"{letter} ", f"side.{letter.lower()}"))
     spans.append((f"{node.node} ".ljust(layout.left - width_of(spans) - 2), "title" if is_selected else ""))
-    spans.append((shape(state, ui.ascii) + " ", state))
+    spans.append((node_glyph(state, ui.ascii) + " ", state))
     return spans
 
 

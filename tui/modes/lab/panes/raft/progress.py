@@ -16,8 +16,8 @@ from tui.modes.lab.connectivity import faulty_links, has_quorum_contact
 from tui.modes.lab.panes.causes import lag_cause
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.node_glyphs import shape, states_of
-from tui.widgets.drawing.spans import bar, count, duration, fit, window_around
+from tui.widgets.drawing.node_glyphs import display_states, node_glyph
+from tui.widgets.drawing.spans import count, draw_bar, duration, fit, window_around
 
 BAR_CELLS_MAX = 24
 FIXED_CELLS = 52  # width of all columns except the lag bar and the cause
@@ -57,7 +57,7 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
     shown = window_around(len(peers), focus, free_rows)
     worst = max((_lag(leader, peer) or 0 for peer in peers), default=0)
     scale = max(LAG_SCALE_MIN, worst)
-    states = states_of(view)
+    states = display_states(view)
     links = faulty_links(view)
     for index in shown:
         peer = peers[index]
@@ -67,7 +67,7 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
             spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
         if cells >= 6:
             lag = _lag(leader, peer) or 0
-            spans.append((" " + bar(lag / scale, cells, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
+            spans.append((" " + draw_bar(lag / scale, cells, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
         spans.append((" " + lag_cause(view, links, leader, peer), "dim"))
         lines.append(spans)
     return lines
@@ -110,7 +110,7 @@ def _follower_spans(view: ClusterView, ui: UiState, leader: NodeState, peer: Pee
     return [
         ("▸" if is_selected else " ", "cursor"),
         (f"{peer.node:<4}", "title" if is_selected else ""),
-        (shape(state, ui.ascii), state),
+        (node_glyph(state, ui.ascii), state),
         (" ✓" if has_all_committed and not ui.ascii else " y" if has_all_committed else "  ", "good"),
         (f"{'?' if lag is None else peer.match_index:>8}", ""),
         (f"{'?' if lag is None else lag:>6}", "warn" if lag else "dim"),

@@ -13,7 +13,7 @@ from cluster.telemetry.quorum import is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import SECOND_US, clock, count, duration, fit
+from tui.widgets.drawing.spans import SECOND_US, count, duration, fit, format_clock
 from tui.widgets.log_cells import term_style
 
 WINDOW_MIN_US = 30 * SECOND_US
@@ -176,8 +176,8 @@ def _merge_spans(cell_spans: list[Span]) -> list[Span]:
 def _axis(view: ClusterView, width: int) -> list[Span]:
     assert view.lab is not None, "the lab has started"
     span = _window_us(view)
-    begin = clock(view.now_us - span, view.lab.at_us)
-    end = clock(view.now_us, view.lab.at_us)
+    begin = format_clock(view.now_us - span, view.lab.at_us)
+    end = format_clock(view.now_us, view.lab.at_us)
     middle = f"last {duration(span)}" if span < view.now_us - view.lab.at_us else "since start"
     available = max(0, width - 7 - len(begin) - len(end) - 4)
     return [(f"       {begin}{middle.center(available)[:available]}{end}", "axis")]

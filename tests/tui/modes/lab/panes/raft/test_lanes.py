@@ -10,7 +10,7 @@ from tests.tui.builders import ui_state
 from tests.tui.row_text import line_with, lines, style_of
 from tui.modes.lab.panes.raft import lanes
 from tui.state import UiState
-from tui.widgets.log_cells import entry_spans, first_overwritten_index, term_at
+from tui.widgets.log_cells import first_overwritten_index, render_entries, term_at
 
 
 def log(node: NodeId, *terms: int, commit: int, term: int = 8, role: str = "follower") -> NodeState:
@@ -20,7 +20,7 @@ def log(node: NodeId, *terms: int, commit: int, term: int = 8, role: str = "foll
 
 
 def drawn(state: NodeState, leader: NodeState | None, first: int = 1, cells: int = 20) -> str:
-    return "".join(text for text, _ in entry_spans(state, first, cells, first_overwritten_index(state, leader)))
+    return "".join(text for text, _ in render_entries(state, first, cells, first_overwritten_index(state, leader)))
 
 
 def test_the_term_of_an_entry_is_that_of_its_run() -> None:
