@@ -25,9 +25,9 @@ from cluster.core.errors import EnvironmentFailed
 from cluster.processes.limits import RECOMMENDED_OPEN_FILES
 from cluster.runtime import extras, native
 from cluster.runtime.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
+from scenarios.run.time_scale import measure_wakeup_latency_ms, scale_for_latency
 from tui.cli.exits import ENVIRONMENT, GOOD
 from tui.cli.launcher_name import with_launcher_name
-from tui.modes.incidents.time_scale import measure_wakeup_latency_ms, scale_for_latency
 
 FSYNC_SAMPLES = 20
 FSYNC_SLOW_MS = 20.0

@@ -20,6 +20,7 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
+from scenarios.run.time_scale import measure_core_share, measure_scale, measure_uncapped_scale
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
 from tui.cli.drill_output import ResultSink, is_background_job, stdout_on_terminal
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, VIOLATION, print_error
@@ -33,7 +34,6 @@ from tui.cli.incident_options import (
 )
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import drills_home, effects_home
-from tui.modes.incidents.time_scale import measure_core_share, measure_scale, measure_uncapped_scale
 
 if TYPE_CHECKING:
     from scenarios.drill.actions import DrillAction

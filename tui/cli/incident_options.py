@@ -17,10 +17,10 @@ import click
 import msgspec
 
 from cluster.core.errors import UsageError
+from scenarios.run.time_scale import measure_scale, scale_notice
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.launcher_name import with_launcher_name
 from tui.cli.user_paths import runs_home
-from tui.modes.incidents.time_scale import measure_scale, scale_notice
 from tui.option_types import DecimalNumber
 
 if TYPE_CHECKING:

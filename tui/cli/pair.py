@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from cluster.core.errors import FaultlineError
+from scenarios.run.time_scale import overload_warning
 from tui.cli.incident_options import (
     SLUG_ARGUMENT,
     SLUG_HELP,
@@ -22,7 +23,6 @@ from tui.cli.incident_options import (
 )
 from tui.cli.run_in_series import run_one
 from tui.cli.wrapping import columns, wrap_report
-from tui.modes.incidents.time_scale import overload_warning
 
 if TYPE_CHECKING:
     from scenarios.records.outcome import Outcome

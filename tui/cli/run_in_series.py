@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
+from scenarios.run.time_scale import measure_scale, retry_scale, scale_notice
 from tui.cli.incident_options import print_progress
-from tui.modes.incidents.time_scale import measure_scale, retry_scale, scale_notice
 
 if TYPE_CHECKING:
     from scenarios.catalog import Incident

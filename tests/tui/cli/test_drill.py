@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from scenarios.drill import session
+from scenarios.run import time_scale
 from tests.scenarios.drill.fakes import LoadSampledSession
 from tui.cli import run
 from tui.cli.exits import UNKNOWN, USAGE, VIOLATION
-from tui.modes.incidents import time_scale
 
 
 @pytest.mark.parametrize(

@@ -10,11 +10,11 @@ from cluster.backends.probe import ProbeResult
 from scenarios.catalog import Incident, load_incident
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions
+from scenarios.run.time_scale import capped_scale, scale_for_latency
 from scenarios.verdict.verdicts import compute_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import USAGE
-from tui.modes.incidents.time_scale import capped_scale, scale_for_latency
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 

@@ -40,10 +40,10 @@ from scenarios.drill.search import SearchResult
 from scenarios.drill.session import DrillSession
 from scenarios.drill.targets import target_times
 from scenarios.run.runner import choose_seed
+from scenarios.run.time_scale import measure_core_share, measure_uncapped_scale
 from scenarios.spec.model import IncidentSpec
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
-from tui.modes.incidents.time_scale import measure_core_share, measure_uncapped_scale
 
 REPORT_PERIOD_S = 0.5  # interval between view updates
 

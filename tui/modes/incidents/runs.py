@@ -1,7 +1,7 @@
 """Loads, starts, controls and stops the dashboard's incident runs, and publishes their state as `IncidentView`s.
 
 A slug is an incident's name. A side is one of its two variants: "broken", or "canonical" for the fixed one. A pair is a
-broken run and a fixed run with the same seed. The time scale multiplies all of a run's timers (see `time_scale`).
+broken run and a fixed run with the same seed. The time scale multiplies all of a run's timers.
 
 Invariants:
 - Each run has its own runner process, controlled through a `RunSession`. Closing that session stops the run.
@@ -27,6 +27,7 @@ from scenarios.drill.effects import load_minimal_fix
 from scenarios.original_reports import load_report_rows
 from scenarios.records import Records, RecordsDamaged
 from scenarios.records.outcome import variant_name
+from scenarios.run.time_scale import measure_scale, overload_warning, retry_scale, scale_notice
 from scenarios.spec.model import IncidentSpec, condition_holds, parse_setting, resolve_settings
 from scenarios.spec.questions import build_questions
 from scenarios.verdict.report import report_row_sections, spec_sections
@@ -37,7 +38,6 @@ from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFin
 from scenarios.watch.reducer import apply_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.time_scale import measure_scale, overload_warning, retry_scale, scale_notice
 from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentDetails, IncidentView, SettingInfo, with_differences
 
 SEED_BITS = 16

@@ -65,7 +65,7 @@ async def test_failed_fixed_run_warns_about_increased_load(
             )
 
     monkeypatch.setattr(runs_module, "RunSession", Judging)
-    monkeypatch.setattr("tui.modes.incidents.time_scale.measure_scale", lambda _: wanted)
+    monkeypatch.setattr("scenarios.run.time_scale.measure_scale", lambda _: wanted)
     house = await opened(tmp_path, scale=1.0)
     await house.incident_runs.run(SLUG, ("broken", "canonical"))
     assert house.said == said
@@ -81,6 +81,6 @@ def test_command_line_pair_warns_about_increased_load(
         return compute_verdict(incident, stale_lock_run(tmp_path / asked.variant, twice), 1.0)
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
-    monkeypatch.setattr("tui.modes.incidents.time_scale.measure_scale", lambda _: wanted)
+    monkeypatch.setattr("scenarios.run.time_scale.measure_scale", lambda _: wanted)
     assert run(["pair", SLUG, "--scale", "1", "--seed", "7", "--runs", str(tmp_path)]) != 0
     assert (BUSY in capsys.readouterr().err) == (wanted == 4)
