@@ -1,0 +1,83 @@
+"""Headless Chromium for tests of the shared page. The `browser` fixture in `conftest.py` wraps `open_browser`."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from urllib.parse import urlsplit
+
+from playwright.async_api import Browser as Chromium
+from playwright.async_api import ConsoleMessage, Page, async_playwright, expect
+
+CHROMIUM = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
+TIMEOUT_MS = 90_000  # only for hangs
+FLAGS = (
+    "--disable-background-networking",
+    "--disable-component-update",
+    "--disable-domain-reliability",
+    "--disable-gpu",
+    "--disable-sync",
+    "--no-pings",
+    "--no-proxy-server",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
+)
+
+
+class Browser:
+    """Opens links in separate tabs.
+
+    Attributes:
+        problems: Script errors, violations of the content security policy, and requests to other hosts.
+    """
+
+    def __init__(self, chromium: Chromium) -> None:
+        self._chromium = chromium
+        self.problems: list[str] = []
+
+    async def open(self, url: str, *, width: int = 1280, height: int = 760, pixel_ratio: float = 1) -> Page:
+        """Open `url` in a new profile, which accepts self-signed certificates."""
+        context = await self._chromium.new_context(
+            viewport={"width": width, "height": height}, device_scale_factor=pixel_ratio, ignore_https_errors=True
+        )
+        context.set_default_timeout(TIMEOUT_MS)
+        page = await context.new_page()
+        page.on("pageerror", lambda error: self.problems.append(str(error)))
+        page.on("console", self._check_console)
+        page.on("request", lambda request: self._check_request(request.url, url))
+        await page.goto(url)
+        return page
+
+    def _check_console(self, message: ConsoleMessage) -> None:
+        if "Content Security Policy" in message.text or "Trusted" in message.text:
+            self.problems.append(message.text)
+
+    def _check_request(self, requested: str, opened: str) -> None:
+        if urlsplit(requested.removeprefix("blob:")).netloc != urlsplit(opened).netloc:
+            self.problems.append(f"request to another host: {requested}")
+
+
+@asynccontextmanager
+async def open_browser() -> AsyncIterator[Browser]:
+    """Run the system's Chromium, which can reach only loopback, for the duration of the block."""
+    async with async_playwright() as playwright:
+        chromium = await playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS, timeout=TIMEOUT_MS)
+        try:
+            yield Browser(chromium)
+        finally:
+            await chromium.close()
+
+
+async def screen_lines(page: Page) -> list[str]:
+    """Return the text of the displayed screen."""
+    return await page.locator("#rows > div").all_text_contents()
+
+
+async def wait_for_text(page: Page, text: str) -> None:
+    """Wait until the screen contains `text`."""
+    await expect(page.locator("#rows")).to_contain_text(text, timeout=TIMEOUT_MS)
+
+
+async def wait_for_state(page: Page, state: str) -> None:
+    """Wait for a state of the connection: "connected", "reconnecting", "invalid", "revoked", "ended" or "replaced"."""
+    await expect(page.locator("body")).to_have_attribute("data-state", state, timeout=TIMEOUT_MS)

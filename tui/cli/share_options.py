@@ -1,0 +1,84 @@
+"""The `--share` options, which all commands that can be shared in a browser have in common."""
+
+from __future__ import annotations
+
+import functools
+import importlib.util
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+import click
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+
+if TYPE_CHECKING:
+    from tui.web.settings import ShareSettings
+
+MIRROR_HELP: Final = "Mirror the dashboard to browsers through a read-only link."
+_Result = TypeVar("_Result")
+_PEM_FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
+_NETWORK_OPTIONS: Final = (
+    click.option(
+        "--share-port", type=click.IntRange(0, 65_535), metavar="PORT", help="Port for --share (default: a free port)."
+    ),
+    click.option(
+        "--share-bind",
+        metavar="ADDRESS",
+        help="IP address for --share (default: 127.0.0.1). Any address other than loopback needs --share-cert.",
+    ),
+    click.option("--share-cert", type=_PEM_FILE, help="TLS certificate chain for --share, in PEM format."),
+    click.option("--share-key", type=_PEM_FILE, help="Private key of --share-cert, if it is in a separate file."),
+    click.option("--public-url", metavar="URL", help="Base URL of the links, if browsers connect through a proxy."),
+)
+
+
+def share_options(help_text: str = MIRROR_HELP) -> Callable[[Callable[..., _Result]], Callable[..., _Result]]:
+    """Return a decorator that adds the options to a command, which receives them as `share: ShareSettings | None`.
+
+    `help_text` describes `--share`. The settings are checked before the command runs.
+    """
+
+    def decorate(command: Callable[..., _Result]) -> Callable[..., _Result]:
+        @functools.wraps(command)
+        def run(*arguments: Any, share: bool, **options: Any) -> _Result:
+            names = ("share_port", "share_bind", "share_cert", "share_key", "public_url")
+            given = {name: value for name in names if (value := options.pop(name)) is not None}
+            if given and not share:
+                raise UsageError(f"--{next(iter(given)).replace('_', '-')} needs --share")
+            return command(*arguments, share=_build_settings(**given) if share else None, **options)
+
+        for option in reversed((click.option("--share", is_flag=True, help=help_text), *_NETWORK_OPTIONS)):
+            option(run)
+        return run
+
+    return decorate
+
+
+def _build_settings(
+    share_port: int = 0,
+    share_bind: str = "localhost",
+    share_cert: Path | None = None,
+    share_key: Path | None = None,
+    public_url: str | None = None,
+) -> ShareSettings:
+    """Build the settings, and check that a server can start with them, so that a mistake does not start a lab."""
+    from tui.web.listener import load_tls_context, open_socket
+    from tui.web.settings import LOOPBACK, ShareSettings, parse_public_url
+
+    address = share_bind.strip().strip("[]").lower()
+    settings = ShareSettings(
+        LOOPBACK if address == "localhost" else address,
+        share_port,
+        share_cert,
+        share_key,
+        None if public_url is None else parse_public_url(public_url),
+    )
+    settings.validate()
+    if importlib.util.find_spec("aiohttp") is None:
+        from cluster.runtime.extras import install_command
+
+        raise EnvironmentFailed(f"--share needs aiohttp from the 'web' extra: {install_command('web', 'aiohttp')}")
+    load_tls_context(settings)
+    open_socket(settings).close()
+    return settings

@@ -1,0 +1,145 @@
+"""The JSON messages between the page and the server, except frames (see `tui.web.frames`), and the close codes.
+
+Invariant: a decoded message is within its limits, and its text has no control characters, except for the tabs and line
+breaks of a paste.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Annotated, Final
+
+import msgspec
+
+from cluster.core.errors import UNDECODABLE, ProtocolError
+from tui.web.limits import COLUMNS_MAX, PASTE_CHARS_MAX, ROWS_MAX, TEXT_CHARS_MAX
+
+_NAMED_KEYS: Final = "enter|escape|tab|backspace|delete|up|down|left|right|home|end|pageup|pagedown|f[1-9]|f1[0-2]"
+_KEY_PATTERN: Final = rf"\A(?:(?:ctrl\+)?(?:shift\+)?(?:{_NAMED_KEYS})|ctrl\+[a-z])\Z"
+_Column = Annotated[int, msgspec.Meta(ge=0, lt=COLUMNS_MAX)]
+_Row = Annotated[int, msgspec.Meta(ge=0, lt=ROWS_MAX)]
+
+
+class CloseCode(IntEnum):
+    """The reason for closing a WebSocket. Codes below 4000 are from RFC 6455."""
+
+    INVALID_MESSAGE = 1008
+    MESSAGE_TOO_LARGE = 1009
+    INTERNAL_ERROR = 1011
+    INVALID_TOKEN = 4001
+    REVOKED = 4002
+    ENDED = 4003
+    FULL = 4004
+    RATE_LIMITED = 4005
+    READ_ONLY = 4006
+    REPLACED = 4007
+
+
+class _Message(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag=str.lower):
+    """A message whose `type` field is its class name in lower case."""
+
+
+# ---- from the page --------------------------------------------------------------------------------------------------
+
+
+class Hello(_Message, frozen=True):
+    """The first message of a connection."""
+
+    token: str = ""
+
+
+class Pong(_Message, frozen=True):
+    """The response to `Ping`."""
+
+
+class Key(_Message, frozen=True):
+    """A key that types no character, by its name in Textual, such as "enter", "shift+tab" or "ctrl+u"."""
+
+    key: Annotated[str, msgspec.Meta(pattern=_KEY_PATTERN)]
+
+
+class Text(_Message, frozen=True):
+    """Typed characters: usually one, or several from an input method."""
+
+    text: Annotated[str, msgspec.Meta(max_length=TEXT_CHARS_MAX, pattern=r"\A[^\x00-\x1f\x7f-\x9f]+\Z")]
+
+
+class Paste(_Message, frozen=True):
+    """Pasted text."""
+
+    text: Annotated[
+        str, msgspec.Meta(max_length=PASTE_CHARS_MAX, pattern=r"\A[^\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]*\Z")
+    ]
+
+
+class Click(_Message, frozen=True):
+    """A click on a cell, counted from 0. `count` is 2 for a double click."""
+
+    column: _Column
+    row: _Row
+    count: Annotated[int, msgspec.Meta(ge=1, le=3)] = 1
+
+
+class Wheel(_Message, frozen=True):
+    """The mouse wheel scrolled up by `lines` (down if negative) over a cell."""
+
+    column: _Column
+    row: _Row
+    lines: Annotated[int, msgspec.Meta(ge=-ROWS_MAX, le=ROWS_MAX)]
+
+
+class Resize(_Message, frozen=True):
+    """The screen size that fits the browser's window. The page scales smaller windows down to 80x24."""
+
+    columns: Annotated[int, msgspec.Meta(ge=80, le=COLUMNS_MAX)]
+    rows: Annotated[int, msgspec.Meta(ge=24, le=ROWS_MAX)]
+
+
+class Select(_Message, frozen=True):
+    """The user chose one of `Page.tabs`."""
+
+    tab: str
+
+
+Input = Key | Text | Paste | Click | Wheel | Resize
+PageMessage = Hello | Pong | Select | Input
+_DECODER: Final[msgspec.json.Decoder[PageMessage]] = msgspec.json.Decoder(PageMessage)
+
+
+def decode_message(data: str) -> PageMessage:
+    """Decode a message from the page. Raise `ProtocolError` if it is invalid."""
+    try:
+        return _DECODER.decode(data)
+    except UNDECODABLE:
+        raise ProtocolError("invalid message from a browser") from None  # the cause could quote a token
+
+
+# ---- from the server ------------------------------------------------------------------------------------------------
+
+
+class Page(_Message, frozen=True):
+    """The parts of the page around the screen. The server also enforces them as the viewer's permissions.
+
+    Attributes:
+        title: The title of the browser tab, which is repeated in the page's status bar.
+        banner: A line of text in the status bar.
+        accepts_input: Whether the viewer may send an `Input`.
+        tabs: The names of the screens that the viewer may select.
+        selected_tab: The highlighted tab.
+        downloads: The names in `Link.downloads` that get a button. `Link.downloads` itself decides on access.
+    """
+
+    title: str = "faultline"
+    banner: str = ""
+    accepts_input: bool = False
+    tabs: tuple[str, ...] = ()
+    selected_tab: str = ""
+    downloads: tuple[str, ...] = ()
+
+
+class Ping(_Message, frozen=True):
+    """A liveness check. The WebSocket protocol's own pings are invisible to the page's script."""
+
+
+class Bell(_Message, frozen=True):
+    """A request for the user's attention."""

@@ -1,0 +1,137 @@
+// Converts keyboard, mouse and resize events to the messages of tui/web/messages.py.
+
+// The same limits as in tui/web/limits.py and tui/web/messages.py.
+const TEXT_CHARS_MAX = 64;
+const PASTE_CHARS_MAX = 2000;
+const COLUMNS = { min: 80, max: 300 };
+const ROWS = { min: 24, max: 100 };
+// Wheel and resize events are combined over this time, to stay within the server's rate limit.
+const COALESCE_MS = 50;
+const WHEEL_PX_PER_LINE = 35;
+
+const KEY_NAMES = {
+  Enter: "enter", Escape: "escape", Tab: "tab", Backspace: "backspace", Delete: "delete", Home: "home", End: "end",
+  ArrowUp: "up", ArrowDown: "down", ArrowLeft: "left", ArrowRight: "right", PageUp: "pageup", PageDown: "pagedown",
+  F1: "f1", F2: "f2",
+};
+// The ctrl keys that edit a line. The browser keeps the others, such as copy, paste, find and reload.
+const EDITING_KEYS = new Set("aekuw");
+const CONTROL_CHARACTERS = /[\x00-\x1f\x7f-\x9f]/g;
+const CONTROL_CHARACTERS_IN_PASTE = /[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]/g;
+const LONE_SURROGATES = /\p{Surrogate}/gu;
+
+const clamp = (value, { min, max }) => Math.min(max, Math.max(min, value));
+const truncate = (text, length) => [...text.replace(LONE_SURROGATES, "\ufffd")].slice(0, length).join("");
+
+export class Input {
+  // A hidden text area receives the typing, so that dead keys, input methods and on-screen keyboards work.
+  #keyboard = document.getElementById("keyboard");
+  #screen;
+  #send;
+  #wheelPx = 0;
+  #wheelTimer = null;
+  #resizeTimer = null;
+
+  /** `send` receives each message while input is enabled. */
+  constructor(screen, send) {
+    this.#screen = screen;
+    this.#send = (message) => this.#isEnabled && send(message);
+    const viewport = document.getElementById("viewport");
+    document.addEventListener("keydown", (event) => this.#onKeyDown(event));
+    document.addEventListener("paste", (event) => this.#onPaste(event));
+    this.#keyboard.addEventListener("input", (event) => event.isComposing || this.#sendTypedText());
+    this.#keyboard.addEventListener("compositionend", () => this.#sendTypedText());
+    viewport.addEventListener("click", (event) => this.#onClick(event));
+    viewport.addEventListener("wheel", (event) => this.#onWheel(event), { passive: true });
+    new ResizeObserver(() => {
+      clearTimeout(this.#resizeTimer);
+      this.#resizeTimer = setTimeout(() => this.#sendSize(), COALESCE_MS);
+    }).observe(viewport);
+  }
+
+  get #isEnabled() {
+    return !this.#keyboard.disabled;
+  }
+
+  setEnabled(isEnabled) {
+    if (isEnabled === this.#isEnabled) return;
+    this.#keyboard.disabled = !isEnabled;
+    this.focus();
+    this.#sendSize();
+  }
+
+  focus() {
+    this.#keyboard.focus({ preventScroll: true });
+  }
+
+  #sendSize() {
+    const { columns, rows } = this.#screen.preferredSize();
+    this.#send({ type: "resize", columns: clamp(columns, COLUMNS), rows: clamp(rows, ROWS) });
+  }
+
+  #onKeyDown(event) {
+    if (!this.#isEnabled || event.isComposing || event.metaKey) return;
+    const isOnButton = event.target instanceof HTMLButtonElement;
+    if (event.key === "F6") {
+      // The console uses the tab key, so the buttons need another key.
+      event.preventDefault();
+      if (isOnButton) this.focus();
+      else document.querySelector("footer button")?.focus();
+      return;
+    }
+    if (isOnButton) return;
+    const key = keyName(event);
+    if (key !== null) {
+      event.preventDefault();
+      this.#send({ type: "key", key });
+    } else if (event.key.length === 1 && !event.ctrlKey) {
+      this.focus(); // selecting text moves the focus
+    }
+  }
+
+  #sendTypedText() {
+    const text = this.#keyboard.value.replace(CONTROL_CHARACTERS, "");
+    this.#keyboard.value = "";
+    if (text.length > TEXT_CHARS_MAX) this.#send({ type: "paste", text: truncate(text, PASTE_CHARS_MAX) });
+    else if (text) this.#send({ type: "text", text: truncate(text, TEXT_CHARS_MAX) });
+  }
+
+  #onPaste(event) {
+    event.preventDefault();
+    const text = event.clipboardData.getData("text/plain").replace(CONTROL_CHARACTERS_IN_PASTE, "");
+    if (text) this.#send({ type: "paste", text: truncate(text, PASTE_CHARS_MAX) });
+  }
+
+  #onClick(event) {
+    if (event.detail === 1 && getSelection().toString()) return; // the end of a drag that selected text
+    const cell = this.#cellAt(event);
+    if (cell !== null) this.#send({ type: "click", ...cell, count: clamp(event.detail, { min: 1, max: 3 }) });
+    this.focus();
+  }
+
+  #onWheel(event) {
+    const cell = this.#cellAt(event);
+    if (cell === null || event.ctrlKey) return;
+    this.#wheelPx -= event.deltaY * (event.deltaMode === WheelEvent.DOM_DELTA_PIXEL ? 1 : WHEEL_PX_PER_LINE);
+    this.#wheelTimer ??= setTimeout(() => {
+      const lines = Math.trunc(this.#wheelPx / WHEEL_PX_PER_LINE);
+      this.#wheelPx -= lines * WHEEL_PX_PER_LINE;
+      this.#wheelTimer = null;
+      if (lines) this.#send({ type: "wheel", ...cell, lines: clamp(lines, { min: -ROWS.max, max: ROWS.max }) });
+    }, COALESCE_MS);
+  }
+
+  #cellAt(event) {
+    const cell = this.#screen.cellAt(event);
+    return cell !== null && cell.column < COLUMNS.max && cell.row < ROWS.max ? cell : null;
+  }
+}
+
+/** Return Textual's name for a key that types no character, or null to leave the key to the browser. */
+function keyName(event) {
+  if (event.altKey) return null;
+  if (Object.hasOwn(KEY_NAMES, event.key)) {
+    return `${event.ctrlKey ? "ctrl+" : ""}${event.shiftKey ? "shift+" : ""}${KEY_NAMES[event.key]}`;
+  }
+  return event.ctrlKey && EDITING_KEYS.has(event.key) ? `ctrl+${event.key}` : null;
+}
