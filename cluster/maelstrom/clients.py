@@ -130,9 +130,13 @@ class Clients:
         *,
         is_final: bool = False,
         is_recorded: bool = True,
+        node: NodeId | None = None,
     ) -> None:
-        """Start an operation. `on_done` is called once, at its completion or timeout, and possibly at once."""
-        node = self.route(client.node)
+        """Start an operation on `node`, or else on the node that `route` selects.
+
+        `on_done` is called once, at the operation's completion or timeout, and possibly at once.
+        """
+        node = node or self.route(client.node)
         request = _Request(
             client, node or client.node, client.process, operation, is_final, is_recorded, self._clock.lab_us, on_done
         )

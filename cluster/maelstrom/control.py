@@ -11,6 +11,7 @@ from enum import StrEnum
 import msgspec
 
 from cluster.core.types import Micros, NodeId
+from cluster.servers.model import Server
 from cluster.telemetry.control import HistoryLine, OwnSpec, SetPlan, SetRate
 from cluster.telemetry.events import Event
 
@@ -24,6 +25,8 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
         control_path: The supervisor's socket for the router.
         pipes_path: The router's socket, to which each node process sends its pipes before it runs the program.
         records_stdin: Whether to report the input that is written to each node, as `StdinWritten` events.
+        servers: The servers of a server file, with their placeholders expanded.
+        proxies: For each proxied port, the server, the port of the proxy and the port of the server.
     """
 
     own: OwnSpec
@@ -35,10 +38,24 @@ class RouterSpec(msgspec.Struct, frozen=True, kw_only=True):
     clock_path: str = ""
     log_dir: str = ""
     records_stdin: bool = False
+    servers: tuple[Server, ...] = ()
+    proxies: tuple[tuple[NodeId, int, int], ...] = ()
+
+
+class ServerSetup(msgspec.Struct, frozen=True):
+    """A server's environment variables, and the files to create in its data directory."""
+
+    env: dict[str, str]
+    files: dict[str, str]
 
 
 class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """The configuration of one node process. `epoch` increases each time the node is started."""
+    """The configuration of one node process. `epoch` increases each time the node is started.
+
+    Attributes:
+        process: The name under which the router knows the process, if it is not `node`.
+        server: Set if the program is a server, which exchanges no messages on stdin and stdout.
+    """
 
     node: NodeId
     epoch: int
@@ -46,6 +63,13 @@ class LaunchSpec(msgspec.Struct, frozen=True, kw_only=True):
     python_path: bytes
     data_dir: str
     pipes_path: str
+    process: str = ""
+    server: ServerSetup | None = None
+
+
+def adapter_of(server: str) -> str:
+    """Return the name of the process that translates the workload's requests for a server."""
+    return f"{server}-adapter"
 
 
 # ---- supervisor -> router -------------------------------------------------------------------------------------------
@@ -82,7 +106,13 @@ class AwaitQuiescence(msgspec.Struct, frozen=True, array_like=True, tag=True):
     node: NodeId
 
 
-ToRouter = SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence
+class AwaitCluster(msgspec.Struct, frozen=True, array_like=True, tag=True):
+    """Waits until the servers, which are all ready, can take the workload."""
+
+    request: int
+
+
+ToRouter = AwaitCluster | SetPlan | SetRate | SetFrozen | SetPaused | RunCommand | DrainOutput | AwaitQuiescence
 
 # ---- router -> supervisor -------------------------------------------------------------------------------------------
 
@@ -102,6 +132,9 @@ class Severity(StrEnum):
     UNSUPPORTED = "unsupported"  # the program does not implement the workload
     TWO_LEADERS = "two-leaders"  # fails the `election safety` check
     FATAL = "fatal"  # the run cannot start
+    ADAPTER_FATAL = "adapter-fatal"  # the same, because of a server's adapter
+    MISCONFIGURED = "misconfigured"  # ends the run with a usage error
+    CRASH = "crash"  # fails the `no crashes` check of servers
 
 
 class Problem(msgspec.Struct, frozen=True, array_like=True, tag=True):

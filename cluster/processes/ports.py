@@ -23,6 +23,7 @@ from cluster.runtime.platform import ephemeral_ports
 _PORT_MIN = 15_000
 _PORT_MAX = 65_535
 _PORTS_PER_BLOCK = 128
+ALLOCATED_MAX = _PORTS_PER_BLOCK - 1  # per lab; the first port of a block is its lock
 
 
 class Ports:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import errno
 import os
+import shutil
 import signal
 import socket
 import sys
+from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from cluster.maelstrom.control import LaunchSpec
+from cluster.processes.environment import server_environment
 
 EXIT_CANNOT_EXECUTE: Final = 127
 HANDOVER_PIPES: Final = 4
@@ -37,31 +40,53 @@ def run(payload: bytes) -> None:
     stderr_read, stderr_write = os.pipe()
     with socket.socket(socket.AF_UNIX) as connection:
         connection.connect(spec.pipes_path)
-        handover = msgspec.msgpack.encode(Handover(spec.node, spec.epoch, os.getpid()))
+        handover = msgspec.msgpack.encode(Handover(spec.process or spec.node, spec.epoch, os.getpid()))
         socket.send_fds(connection, [handover], [stdin_read, stdin_write, stdout_read, stderr_read])
         connection.recv(1)  # once the router has the pipes, it reads all output, however early the program exits
-    for standard, pipe in enumerate((stdin_read, stdout_write, stderr_write)):
-        os.dup2(pipe, standard)
+    if spec.server is None:
+        os.dup2(stdin_read, 0)
+    os.dup2(stdout_write if spec.server is None else stderr_write, 1)
+    os.dup2(stderr_write, 2)
+    if spec.server is not None:
+        _create_files(Path(spec.data_dir), spec.server.files)
     for signum in (signal.SIGINT, signal.SIGHUP, signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(signum, signal.SIG_DFL)  # an ignored signal would stay ignored in the program
     try:
         os.execvpe(spec.command[0], list(spec.command), _build_environment(spec))
     except OSError as error:
-        sys.stderr.write(f"cannot execute {os.fsdecode(spec.command[0])}: {_explain(error)}\n")
+        sys.stderr.write(f"cannot execute {os.fsdecode(spec.command[0])}: {_explain(error, spec.command[0])}\n")
         sys.exit(EXIT_CANNOT_EXECUTE)
 
 
-def _build_environment(spec: LaunchSpec) -> dict[bytes, bytes]:
-    environment = dict(os.environb)
-    environment.pop(b"PYTHONPATH", None)
+def _create_files(data_dir: Path, files: dict[str, str]) -> None:
+    """Write the files that do not exist. A restart keeps a server's own changes, such as those to sentinel.conf."""
+    for name, text in files.items():
+        path = data_dir / name
+        try:
+            if not path.exists():
+                path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                # The process can be killed at any moment, and must not leave half a file for its successor.
+                temporary = path.with_name(f"{path.name}.new")
+                temporary.touch(mode=0o600)
+                temporary.write_text(text, encoding="utf-8")
+                temporary.replace(path)
+        except OSError as error:
+            sys.stderr.write(f"cannot write {path}: {error.strerror}\n")
+            sys.exit(EXIT_CANNOT_EXECUTE)
+
+
+def _build_environment(spec: LaunchSpec) -> dict[str, str]:
+    environment = dict(os.environ) if spec.server is None else server_environment()
+    environment.pop("PYTHONPATH", None)
     if spec.python_path:
-        environment[b"PYTHONPATH"] = spec.python_path
-    return environment | {b"FAULTLINE_NODE": spec.node.encode(), b"FAULTLINE_DATA": os.fsencode(spec.data_dir)}
+        environment["PYTHONPATH"] = os.fsdecode(spec.python_path)
+    environment |= {"FAULTLINE_NODE": spec.node, "FAULTLINE_DATA": spec.data_dir}
+    return environment if spec.server is None else environment | spec.server.env
 
 
-def _explain(error: OSError) -> str:
+def _explain(error: OSError, program: bytes) -> str:
     if error.errno == errno.ENOEXEC:
         return "unrecognized executable format; a script needs a first line such as #!/usr/bin/env python3"
-    if error.errno == errno.ENOENT:
+    if error.errno == errno.ENOENT and shutil.which(program):
         return "its interpreter was not found; check its #! line, which must not end with CRLF"
     return error.strerror or str(error)

@@ -37,7 +37,7 @@ from cluster.maelstrom.outbox import Clock
 from cluster.net.framing import Codec, FrameSplitter
 from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
 from cluster.router.pipes import FLOOD_READ_BYTES_MAX, READ_BYTES_MAX, NodePipes, count_unread_bytes, read_available
-from cluster.router.process_groups import Usage, find_members, measure_usage
+from cluster.router.process_groups import USAGE_INTERVAL_US, UsageMeter
 from cluster.router.quiescence import QuiescenceWait
 from cluster.router.stderr_log import StderrLog
 from cluster.telemetry.control import SetPlan, SetRate
@@ -45,8 +45,6 @@ from cluster.telemetry.traffic import NodeTraffic, StdinWritten
 
 _TICK_US: Micros = 50 * MS
 _COUNT_INTERVAL_US: Micros = 500 * MS  # between two reports of the traffic counters
-# Listing all processes and reading their usage takes milliseconds, during which no message moves.
-_USAGE_INTERVAL_US: Micros = 2 * SECOND
 _SHUTDOWN_US: Micros = 300 * MS  # how long to keep reading the nodes' stderr at shutdown
 _PARTIAL_BYTES_MAX = 1_024  # of a node's unterminated stdout line; enough to quote it in a message
 
@@ -88,11 +86,9 @@ class Router:
         self._throttled: set[NodeId] = set()  # their stdout is not in the selector
         self._blocked: set[NodeId] = set()  # their stdin is full, and in the selector
         self._wait: QuiescenceWait | None = None
-        self._usage: dict[int, Usage] = {}  # by process group
-        self._cpu_percent: dict[int, float] = {}
+        self._usage = UsageMeter()
         self._tick_due_us: Micros = 0
         self._counted_us: Micros = 0
-        self._measured_us: Micros = 0
         self._is_stopping = False
 
     def stop(self) -> None:
@@ -286,8 +282,8 @@ class Router:
         self._tick_due_us = now + _TICK_US
         self._engine.tick(self._inspect_pipes)
         self._report_stderr()
-        if now - self._measured_us >= _USAGE_INTERVAL_US and self._pipes:
-            self._measure_usage()
+        if now - self._usage.measured_us >= USAGE_INTERVAL_US and self._pipes:
+            self._usage.measure({pipes.pid for pipes in self._pipes.values()}, now)
         if now - self._counted_us >= _COUNT_INTERVAL_US or self._engine.unconfirmed_finish_request is not None:
             self._counted_us = now
             self._report_traffic()
@@ -304,17 +300,6 @@ class Router:
         return PipeState(
             *pipes.unread_input(self._clock.machine_us), bytes(pipes.splitter.partial[:_PARTIAL_BYTES_MAX])
         )
-
-    def _measure_usage(self) -> None:
-        elapsed_us = self._clock.machine_us - self._measured_us
-        self._measured_us = self._clock.machine_us
-        members = find_members({pipes.pid for pipes in self._pipes.values()})
-        usage = {group: measure_usage(processes) for group, processes in members.items()}
-        self._cpu_percent = {
-            group: max(0.0, 100 * (usage[group].cpu_us - self._usage[group].cpu_us) / elapsed_us)
-            for group in usage.keys() & self._usage.keys()
-        }
-        self._usage = usage
 
     def _report_traffic(self) -> None:
         counts = self._engine.count_traffic()
@@ -336,8 +321,8 @@ class Router:
             traffic,
             unread=unread + self._network.inboxes[traffic.node].buffer.count(b"\n"),
             unread_age_us=age_us,
-            cpu_percent=self._cpu_percent.get(pipes.pid, 0.0),
-            memory_bytes=self._usage.get(pipes.pid, Usage()).memory_bytes,
+            cpu_percent=self._usage.cpu_percent(pipes.pid),
+            memory_bytes=self._usage.memory_bytes(pipes.pid),
         )
 
     def _shut_down(self) -> None:

@@ -5,13 +5,15 @@ from __future__ import annotations
 import os
 from collections.abc import Collection
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 import psutil
 
 from cluster.core.types import SECOND, Micros
 from cluster.runtime.platform import REPORTS_THREAD_STATES
 
+# Listing all processes and reading their usage takes milliseconds, which delays the router's other work.
+USAGE_INTERVAL_US: Final[Micros] = 2 * SECOND
 # A stopped process has not yet received the SIGCONT of its step.
 _BUSY_STATES = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP, psutil.STATUS_STOPPED)
 
@@ -27,6 +29,31 @@ class Activity(NamedTuple):
     context_switches: int
     cpu_s: float
     is_running: bool
+
+
+class UsageMeter:
+    """The CPU load and memory of process groups, as of the last call to `measure`."""
+
+    def __init__(self) -> None:
+        self.measured_us: Micros = 0
+        self._usage: dict[int, Usage] = {}
+        self._cpu_percent: dict[int, float] = {}
+
+    def measure(self, groups: Collection[int], now_us: Micros) -> None:
+        elapsed_us = max(1, now_us - self.measured_us)
+        self.measured_us = now_us
+        usage = {group: measure_usage(processes) for group, processes in find_members(groups).items()}
+        self._cpu_percent = {
+            group: max(0.0, 100 * (usage[group].cpu_us - self._usage[group].cpu_us) / elapsed_us)
+            for group in usage.keys() & self._usage.keys()
+        }
+        self._usage = usage
+
+    def cpu_percent(self, group: int) -> float:
+        return self._cpu_percent.get(group, 0.0)
+
+    def memory_bytes(self, group: int) -> int:
+        return self._usage.get(group, Usage()).memory_bytes
 
 
 def find_members(groups: Collection[int]) -> dict[int, list[psutil.Process]]:

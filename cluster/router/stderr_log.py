@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
+from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -17,8 +18,11 @@ _BATCH_LINES_MAX = 500
 
 
 class StderrLog:
-    def __init__(self, directory: Path) -> None:
+    """Writes each node's output to NAME.log, where NAME is the node's entry in `names` or else its ID."""
+
+    def __init__(self, directory: Path, names: Mapping[NodeId, str] | None = None) -> None:
         self._directory = directory
+        self._names = names or {}
         self._files: dict[NodeId, int] = {}
         self._partial: dict[NodeId, bytes] = {}
         self._lines: list[StderrLine] = []
@@ -45,13 +49,14 @@ class StderrLog:
             self._lines.append(StderrLine(now_us, node, line.decode(errors="replace").rstrip()[:STDERR_CHARS_MAX]))
 
     def _save(self, node: NodeId, data: bytes) -> None:
+        name = self._names.get(node, node)
         if node not in self._files:
-            self._files[node] = os.open(self._directory / f"{node}.log", os.O_CREAT | os.O_WRONLY | os.O_APPEND, 0o600)
+            self._files[node] = os.open(self._directory / f"{name}.log", os.O_CREAT | os.O_WRONLY | os.O_APPEND, 0o600)
         descriptor = self._files[node]
         os.write(descriptor, data)
         if os.lseek(descriptor, 0, os.SEEK_CUR) > LOG_BYTES_MAX:
             os.close(self._files.pop(node))
-            os.replace(self._directory / f"{node}.log", self._directory / f"{node}.log.1")
+            os.replace(self._directory / f"{name}.log", self._directory / f"{name}.log.1")
 
     def take(self, now_us: Micros) -> list[StderrLogged]:
         """Return the lines collected since the last call, as events."""

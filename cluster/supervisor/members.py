@@ -34,6 +34,7 @@ class LabLocation(msgspec.Struct, frozen=True):
         run: The name of the run directory.
         first_epoch: An epoch (start number) that no earlier process on the same data has reached.
         clock_path: The file that shares lab time with other processes. Empty if only this process needs it.
+        server_ports: The free ports for the servers and proxies of a server file.
     """
 
     run: str
@@ -44,6 +45,7 @@ class LabLocation(msgspec.Struct, frozen=True):
     secret: bytes
     first_epoch: int
     clock_path: str = ""
+    server_ports: tuple[int, ...] = ()
 
 
 class Members:

@@ -21,7 +21,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 import msgspec
 
@@ -47,8 +47,13 @@ from cluster.supervisor.members import LabLocation
 from cluster.supervisor.profiles import check_spec, voters_of
 from cluster.supervisor.shutdown import end_lab
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.control import HistoryLine, LabSpec, NotOpened, Opened
+from cluster.telemetry.control import HistoryLine, LabSpec, NotOpened, Opened, OwnSpec
 from cluster.telemetry.events import RECORDER, CommandDone, Event, Heartbeat
+from cluster.telemetry.servers import count_ports
+
+if TYPE_CHECKING:
+    from cluster.supervisor.own.executor import OwnExecutor
+    from cluster.supervisor.own.lab import OwnLab
 
 EXIT_CLEAN = 0
 EXIT_USAGE = 2
@@ -138,6 +143,11 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
         allocated = ports.allocate(spec.nodes, spec.base_port)
         stack.callback(allocated.close)
         node_ports = allocated.ports
+    server_ports: tuple[int, ...] = ()
+    if spec.own is not None and spec.own.servers is not None:
+        allocated = ports.allocate(count_ports(spec.own.servers))
+        stack.callback(allocated.close)
+        server_ports = allocated.ports
     return LabLocation(
         run=run_dir.name,
         socket_path=run_dir.socket_path,
@@ -147,6 +157,7 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
         secret=secrets.token_bytes(32),
         first_epoch=first_epoch,
         clock_path=clock_path,
+        server_ports=server_ports,
     )
 
 
@@ -238,13 +249,11 @@ async def _serve(
         executor = CommandExecutor(lab)
         start = partial(_start_built_in_lab, lab)
     else:
-        from cluster.supervisor.own.executor import OwnExecutor
-        from cluster.supervisor.own.lab import OwnLab
-
-        lab = OwnLab(
+        lab_type, executor_type = _load_own_types(spec.own)
+        lab = lab_type(
             spec, location, event_hub, children, tasks, output_files.write_history_line, output_files.write_event, end
         )
-        executor = OwnExecutor(lab)
+        executor = executor_type(lab)
         start = partial(lab.start, executor.execute)
     attach_server = LabAttachServer(
         event_hub,
@@ -296,6 +305,19 @@ async def _serve(
     output_files.flush()
     lab.save_committed()
     return clean and not failed
+
+
+def _load_own_types(options: OwnSpec) -> tuple[type[OwnLab], type[OwnExecutor]]:
+    """Import the lab and executor for message nodes or servers, which a built-in lab does not need."""
+    if options.servers is None:
+        from cluster.supervisor.own.executor import OwnExecutor
+        from cluster.supervisor.own.lab import OwnLab
+
+        return OwnLab, OwnExecutor
+    from cluster.supervisor.servers.executor import ServerExecutor
+    from cluster.supervisor.servers.lab import ServerLab
+
+    return ServerLab, ServerExecutor
 
 
 def _start_built_in_lab(lab: Lab) -> None:

@@ -15,6 +15,7 @@ from cluster.core.policy import ClientPolicy, DetectPolicy, GossipPolicy, Policy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
+from cluster.servers.model import ServerFile
 from cluster.telemetry.events import Event, NodeEvent
 from cluster.telemetry.view import ClusterView
 
@@ -66,22 +67,6 @@ class WorkloadSpec(msgspec.Struct, frozen=True):
 SEED_MAX = 2**32 - 1
 
 
-class ServerFileSpec(msgspec.Struct, frozen=True, kw_only=True):
-    """A server file that has been validated. `cluster.session.server_spec` builds it.
-
-    Attributes:
-        path: The file's name, for messages.
-        text: Its contents, which the supervisor parses again.
-        port_count: The number of free ports that its servers and their proxies need.
-        allow_external: Whether servers may listen on addresses other than loopback.
-    """
-
-    path: str
-    text: str
-    port_count: int
-    allow_external: bool = False
-
-
 class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The configuration of a lab of user-supplied nodes. `docs/own.md` describes the matching options."""
 
@@ -105,7 +90,8 @@ class OwnSpec(msgspec.Struct, frozen=True, kw_only=True):
     init_timeout_us: Micros = 10_000_000
     # Run servers instead of `command`. `init_timeout_us` then limits the wait for each one's readiness probe, and a
     # `workload` of "" means that there are no workload clients.
-    servers: ServerFileSpec | None = None
+    servers: ServerFile | None = None
+    allows_external: bool = False  # servers may listen on addresses other than loopback
 
 
 class LabSpec(msgspec.Struct, frozen=True, kw_only=True):

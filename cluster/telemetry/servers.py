@@ -12,8 +12,7 @@ from typing import Final
 import msgspec
 
 from cluster.core.types import NodeId
-
-HOST: Final = "127.0.0.1"
+from cluster.servers.model import LOOPBACK, Server, ServerFile
 
 # The values of `NodeTraffic.role`. It is "" for a server that has no role probe, is down or is not ready yet.
 LEADER: Final = "leader"
@@ -30,12 +29,12 @@ class ServerPort(msgspec.Struct, frozen=True, array_like=True):
 
     @property
     def address(self) -> str:
-        return f"{HOST}:{self.port}"
+        return f"{LOOPBACK}:{self.port}"
 
     @property
     def proxy_address(self) -> str:
         """The proxy's address, or "". A connection to it that does not come from a server is never partitioned."""
-        return f"{HOST}:{self.proxy_port}" if self.proxy_port else ""
+        return f"{LOOPBACK}:{self.proxy_port}" if self.proxy_port else ""
 
 
 class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
@@ -47,6 +46,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
         client: The URL that the workload uses, such as "etcd://127.0.0.1:15002"; "adapter" for a program; or "".
         command: The command line, for display.
         has_role: Whether it has a role probe.
+        client_address: The HOST:PORT at which applications connect, or "" if the server has no ports.
     """
 
     node: NodeId
@@ -56,17 +56,15 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
     client: str = ""
     command: str = ""
     has_role: bool = False
-
-    @property
-    def client_address(self) -> str:
-        """The HOST:PORT for a user's client: that of `client`, the port named "client" or the first port, or ""."""
-        if "://" in self.client:
-            return self.client.partition("://")[2].partition("/")[0]
-        preferred = [port for port in self.ports if port.name == "client"] or self.ports
-        return preferred[0].address if preferred else ""
+    client_address: str = ""
 
 
-def map_targets(servers: Iterable[ServerInfo]) -> dict[str, tuple[NodeId, ...]]:
+def count_ports(file: ServerFile) -> int:
+    """Return the number of ports that a file's servers and their proxies need."""
+    return sum(len(server.ports) + len(server.proxied) for server in file.servers)
+
+
+def map_targets(servers: Iterable[ServerInfo | Server]) -> dict[str, tuple[NodeId, ...]]:
     """Return the nodes that each name selects in a command. The name of a group selects all its instances."""
     targets: dict[str, tuple[NodeId, ...]] = {}
     for server in servers:

@@ -116,8 +116,8 @@ class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     `sent` includes dropped messages. `fault` is the ID of the last fault that dropped one, or 0.
 
-    Between servers, a "message" is one read from a TCP connection, and `dropped` counts the reads and connections that
-    a partition blocked. `bytes_per_s` is measured only for servers.
+    Between servers, `sent` counts the connections that `source` dialed, and `in_flight` those that are open. `dropped`
+    counts the bytes and connections that partitions blocked. `bytes_per_s` replaces `sent_per_s`.
     """
 
     source: str

@@ -8,10 +8,12 @@ Invariants:
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 import msgspec
 from msgspec.structs import replace
 
-from cluster.commands.dialect import LAB, OWN_LAB, Dialect
+from cluster.commands.dialect import LAB, OWN_LAB, Dialect, server_dialect
 from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -30,7 +32,7 @@ from cluster.telemetry.events import (
     UnexpectedExit,
     VoteReported,
 )
-from cluster.telemetry.servers import ServerInfo
+from cluster.telemetry.servers import ServerInfo, map_targets
 from cluster.telemetry.traffic import OWN, TrafficView
 
 LOG_LINES_MAX = 1_000
@@ -340,6 +342,8 @@ class ClusterView(msgspec.Struct, frozen=True):
     @property
     def dialect(self) -> Dialect:
         """The dialect in which commands for this lab are parsed."""
+        if self.servers:
+            return _build_server_dialect(self.servers)
         return OWN_LAB if self.is_own else LAB
 
     @property
@@ -363,6 +367,11 @@ class ClusterView(msgspec.Struct, frozen=True):
 
 
 EMPTY = ClusterView()
+
+
+@lru_cache(maxsize=1)
+def _build_server_dialect(servers: tuple[ServerInfo, ...]) -> Dialect:
+    return server_dialect(map_targets(servers))
 
 
 def without_unknown_nodes(view: ClusterView, state: NodeState) -> NodeState:

@@ -19,7 +19,7 @@ from pathlib import Path
 import msgspec
 
 from cluster.backends.address import ETCD
-from cluster.backends.environment import exec_server
+from cluster.processes.environment import exec_server
 from cluster.backends.etcd.policy import lease_ms
 from cluster.backends.group import Group, GroupSpec, Launch, Trace, pid_file
 from cluster.commands.roster import Roster, resolve

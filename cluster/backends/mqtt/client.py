@@ -20,7 +20,7 @@ import msgspec
 from aiomqtt import Client, MqttError
 
 from cluster.backends.address import MQTT, parse_urls
-from cluster.backends.environment import bypass_proxy_for_loopback
+from cluster.processes.environment import bypass_proxy_for_loopback
 from cluster.backends.reachability import RESPONSE_TIMEOUT_S, build_tls_context
 from cluster.core.errors import EnvironmentFailed
 

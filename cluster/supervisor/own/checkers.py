@@ -35,12 +35,14 @@ from cluster.telemetry.view import LINE_CHARS_MAX
 from cluster.telemetry.violations import ViolationDetail
 
 PROTOCOL: Final = "protocol"
+NO_CRASHES: Final = "no crashes"  # for servers; the crash of a message node violates `PROTOCOL`
 AVAILABILITY: Final = "availability"
 ELECTION_SAFETY: Final = "election safety"
 NEMESIS: Final = "nemesis"  # the client name of the nemesis, which injects random faults
 SUCCESSES_MIN: Final = 10  # a run with fewer successful operations is vacuous
 
-_PARTITION_KINDS = ("cut", "isolate")
+_PARTITION_KINDS = ("cut", "isolate", "reject")
+_CHECK_OF_SEVERITY = {Severity.VIOLATION: PROTOCOL, Severity.TWO_LEADERS: ELECTION_SAFETY, Severity.CRASH: NO_CRASHES}
 _READS = ("read", "poll", "list_committed_offsets")
 _REPETITION_PREFIX = repetition_client_name(0).removesuffix("0")
 _LATENCIES_MAX = 2_000_000
@@ -83,7 +85,7 @@ class OwnCheckers(LiveCheckers):
             self._last_line_us = max(self._clock.past_lab_time(line.at_us) - self._opened_us, self._last_line_us + 1)
             in_lab_time = replace(line, at_us=self._last_line_us)
             if not self._is_finishing:
-                self._check.feed(in_lab_time)
+                self._feed_check(in_lab_time)
             if not line.is_final and line.f != "assign":
                 self._count(line)
                 self._gaps.feed(replace(in_lab_time, kind="ok") if line.error == NOT_SWAPPED else in_lab_time)
@@ -91,6 +93,9 @@ class OwnCheckers(LiveCheckers):
                     self.record_write(line.at_us)
         self._latencies += history.latencies_us
         self._all_latencies_us.extend(history.latencies_us[: _LATENCIES_MAX - len(self._all_latencies_us)])
+
+    def _feed_check(self, line: HistoryLine) -> None:
+        self._check.feed(line)
 
     def handle_event(self, event: Event) -> None:
         match event:
@@ -119,29 +124,37 @@ class OwnCheckers(LiveCheckers):
         self._publish(NodeWarning(problem.node, now_us(), text + suppressed))
         if problem.severity is Severity.UNSUPPORTED:
             self._unsupported = self._unsupported or problem.text
-        elif problem.severity in (Severity.VIOLATION, Severity.TWO_LEADERS):
-            check = PROTOCOL if problem.severity is Severity.VIOLATION else ELECTION_SAFETY
+        elif check := _CHECK_OF_SEVERITY.get(problem.severity):
             first, count = self._violations.get(check, (problem, 0))
             self._violations[check] = (first, count + 1 + problem.suppressed)
             self._emit_problem_statuses(now_us())
 
     def tick(self, now: Micros, read_us: Micros | None = None) -> None:
-        if not self._is_finishing:
+        if self._options.workload and not self._is_finishing:
             self._emit_status(self._check.name, self._check.status(), now)
         self._emit_problem_statuses(now)
 
     def _emit_status(self, check: str, status: CheckStatus, now: Micros) -> None:
         self._set_status(check, status.state, status.evidence[:LINE_CHARS_MAX], status.checked, now, status.detail)
 
+    def _count_checked(self) -> dict[str, int]:
+        """Return the checks that a `Problem` can violate and that apply to this run, each with its number of items."""
+        checked = {PROTOCOL: self._traffic.messages}
+        if self._terms_seen:
+            checked[ELECTION_SAFETY] = self._terms_seen
+        return checked
+
     def _emit_problem_statuses(self, now: Micros) -> None:
-        for check, checked in ((PROTOCOL, self._traffic.messages), (ELECTION_SAFETY, self._terms_seen)):
+        counts = self._count_checked()
+        for check in dict.fromkeys((*counts, *self._violations)):
+            checked = counts.get(check, 0)
             if check in self._violations:
                 first, count = self._violations[check]
                 more = f" (and {count - 1} more)" if count > 1 else ""
                 self._emit_status(
                     check, CheckStatus(VIOLATED, checked, first.text + more, ViolationDetail((first.node,))), now
                 )
-            elif check == PROTOCOL or checked:
+            else:
                 self._emit_status(check, CheckStatus(OK, checked, ""), now)
 
     # ---- the end of the run -----------------------------------------------------------------------------------------
@@ -152,10 +165,9 @@ class OwnCheckers(LiveCheckers):
         result = await asyncio.to_thread(self._check.finish)
         now = now_us()
         self._publish(self.take_op_counts(now))
-        self._emit_status(self._check.name, result.status, now)
-        self._emit_problem_statuses(now)
-        if self._options.availability:
-            self._emit_status(AVAILABILITY, self._check_availability(), now)
+        if self._options.workload:
+            self._emit_status(self._check.name, result.status, now)
+        self._emit_final_statuses(now)
         self._publish(
             RunChecked(
                 now,
@@ -165,6 +177,11 @@ class OwnCheckers(LiveCheckers):
                 metrics={**self._compute_metrics(), **(result.metrics or {})},
             )
         )
+
+    def _emit_final_statuses(self, now: Micros) -> None:
+        self._emit_problem_statuses(now)
+        if self._options.availability:
+            self._emit_status(AVAILABILITY, self._check_availability(), now)
 
     def _check_availability(self) -> CheckStatus:
         invoked = self._counts["invoke"]
@@ -184,8 +201,10 @@ class OwnCheckers(LiveCheckers):
 
     def _find_ineffective_partition(self) -> str:
         """Describe a partition that dropped nothing. Nodes that never exchange messages cannot be affected by one."""
-        if not self._traffic.node_messages:
-            return ""
+        number = self._find_partition_without_drops() if self._traffic.node_messages else None
+        return "" if number is None else f"partition #{number} dropped no message between nodes"
+
+    def _find_partition_without_drops(self) -> int | None:
         drops = self._traffic.drops_by_fault
         # Repeated and overlapping partitions count as one: some are cut short, or lose their drops to another.
         pooled = {
@@ -196,8 +215,8 @@ class OwnCheckers(LiveCheckers):
         has_pool_dropped = any(drops.get(number) for number in pooled)
         for number in self._partitions:
             if not (has_pool_dropped if number in pooled else drops.get(number)):
-                return f"partition #{number} dropped no message between nodes"
-        return ""
+                return number
+        return None
 
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
         notes = []

@@ -46,7 +46,7 @@ class HistoryCheck(Protocol):
 def create_history_check(options: OwnSpec) -> HistoryCheck:
     return (
         RegisterCheck(options.key_count)
-        if options.workload == "lin-kv"
+        if options.workload in ("lin-kv", "")  # without a workload, the check receives no lines
         else BatchCheck(options.workload, options.consistency)
     )
 

@@ -39,7 +39,7 @@ from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
 # The default duration of each fault of the nemesis, and of the period between two faults.
 NEMESIS_FAULTY_US: Micros = 8 * SECOND
 NEMESIS_HEALED_US: Micros = 3 * SECOND
-_FOREVER_US: Micros = 365 * 86_400 * SECOND
+FOREVER_US: Micros = 365 * 86_400 * SECOND
 
 
 class RouterWorkload(Workload):
@@ -112,13 +112,13 @@ class OwnLab(Lab):
         """The run's phase: `STARTING`, `RUNNING`, `FINISHING`, `FINISHED` or `FAILED` from `traffic`."""
         return self.event_hub.view.traffic.phase
 
-    def _enter_phase(self, phase: str, detail: str = "") -> None:
-        self.event_hub.emit(traffic.PhaseChanged(now_us(), phase, detail))
+    def _enter_phase(self, phase: str) -> None:
+        self.event_hub.emit(traffic.PhaseChanged(now_us(), phase))
 
-    def _fail(self, reason: str) -> None:
+    def _fail(self, reason: str, *, is_usage_error: bool = False) -> None:
         """Abort the run and shut down the lab, even if `--keep` was given."""
         if self.phase != traffic.FAILED and not self.ending:
-            self._enter_phase(traffic.FAILED, reason)
+            self.event_hub.emit(traffic.PhaseChanged(now_us(), traffic.FAILED, reason, is_usage_error))
             self._cancel_schedules()
             self.tasks.create_task(self._end_after_failure())
 
@@ -135,14 +135,9 @@ class OwnLab(Lab):
 
     async def _start(self, execute: Callable[[str, int, str], None]) -> None:
         await self.router.listen(self.members.router_socket)
-        self.members.start_clients("started")
+        self.fleet.set_running(ROUTER, True, "started")
         await self.router.wait_until_connected()
-        for node in self.members.nodes:
-            self.members.start_node(node, "started")
-        # The router reports a node that does not respond in time.
-        await self.event_hub.wait_until(
-            lambda view: all(node.process == "up" for node in view.nodes.values()), _FOREVER_US
-        )
+        await self._start_nodes()
         if self.phase != traffic.STARTING:
             return
         self._enter_phase(traffic.RUNNING)
@@ -151,6 +146,14 @@ class OwnLab(Lab):
             self._schedules.append(self.tasks.create_task(self._finish_after(self.options.for_us)))
         if self.options.nemesis:
             self._schedules.append(self.tasks.create_task(self._run_nemesis(execute)))
+
+    async def _start_nodes(self) -> None:
+        for node in self.members.nodes:
+            self.members.start_node(node, "started")
+        # The router reports a node that does not respond in time.
+        await self.event_hub.wait_until(
+            lambda view: all(node.process == "up" for node in view.nodes.values()), FOREVER_US
+        )
 
     async def _finish_after(self, duration_us: Micros) -> None:
         await self.clock.sleep(duration_us)
@@ -229,12 +232,16 @@ class OwnLab(Lab):
         if exit.exit_code is None and not exit.signal:
             status = f"was {exit.description}"
         cause = f": {find_error(self._read_last_stderr(exit))}" if exit.log_tail and exit.crashed else ""
-        log = f"(see {self.members.log_dir / name}.log)"
         if name == ROUTER:
             self._fail(f"the router {status}{cause}")
-        elif not self.router.is_open:
-            return  # nodes exit when their stdin closes, and the router's exit is reported next
-        elif self.phase == traffic.STARTING:
+        elif self.router.is_open:  # otherwise the node lost its pipes, and the router's exit is reported next
+            self._report_exit(exit, status, cause)
+
+    def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
+        """Fail the run or a check. `status` and `cause` are parts of the message: how the process exited, and why."""
+        name = exit.process
+        log = f"(see {self.members.log_path(name)})"
+        if self.phase == traffic.STARTING:
             self._fail(f"{name} {status} during init{cause} {log}")
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
             text = f"{name} {status}{cause} {log}"
@@ -259,7 +266,7 @@ class OwnLab(Lab):
                 if isinstance(event, e.NodeReady):
                     self.fleet.ready(event)
             case control.Problem(severity=control.Severity.FATAL):
-                self._fail(f"{report.text} (see {self.members.log_dir / report.node}.log)")
+                self._fail(f"{report.text} (see {self.members.log_path(report.node)})")
             case control.Problem():
                 self.checkers.report_problem(report)
             case control.BreakpointHit() if self.phase == traffic.RUNNING and not self.ending:

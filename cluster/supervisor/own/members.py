@@ -31,6 +31,13 @@ class OwnMembers(Members):
     def log_dir(self) -> Path:
         return Path(self._options.log_dir or self._location.log_dir)
 
+    def name_of(self, process: str) -> str:
+        """Return the name of a process in messages and log files."""
+        return process
+
+    def log_path(self, process: str) -> Path:
+        return self.log_dir / f"{self.name_of(process)}.log"
+
     @property
     def router_socket(self) -> str:
         return str(Path(self._location.socket_path).with_name("router.sock"))
@@ -48,10 +55,13 @@ class OwnMembers(Members):
             data_dir=str(self._data_dir(node)),
             pipes_path=self._pipes_socket,
         )
-        return "cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_dir / f"{node}.log"
+        return "cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(node)
 
     def _build_router_launch(self, _epoch: int) -> tuple[str, bytes, Path]:
-        spec = RouterSpec(
+        return "cluster.router.process:run", msgspec.msgpack.encode(self._build_router_spec()), self.log_path(ROUTER)
+
+    def _build_router_spec(self) -> RouterSpec:
+        return RouterSpec(
             own=self._options,
             nodes=self.nodes,
             clients=self._spec.clients,
@@ -62,4 +72,3 @@ class OwnMembers(Members):
             log_dir=str(self.log_dir),
             records_stdin=bool(self._spec.record),
         )
-        return "cluster.router.process:run", msgspec.msgpack.encode(spec), self.log_dir / f"{ROUTER}.log"

@@ -20,7 +20,7 @@ import pytest
 from redis import Redis
 from redis.exceptions import ResponseError
 
-from cluster.backends.environment import server_environment
+from cluster.processes.environment import server_environment
 from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt import local
 from cluster.processes import ports

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.backends.environment import bypass_proxy_for_loopback
+from cluster.processes.environment import bypass_proxy_for_loopback
 from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt.client import check
 from cluster.processes import ports

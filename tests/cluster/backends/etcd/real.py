@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.environment import server_environment
+from cluster.processes.environment import server_environment
 from cluster.processes import ports
 
 ETCD = shutil.which("etcd")

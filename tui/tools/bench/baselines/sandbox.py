@@ -14,7 +14,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from cluster.backends.environment import server_environment
+from cluster.processes.environment import server_environment
 from cluster.processes import ports, rundir
 
 

@@ -1,0 +1,157 @@
+"""Carries the workload's requests to the servers, through a built-in client or an adapter program.
+
+The history is recorded by the same `Clients` as for message nodes, so requests and responses are Maelstrom messages.
+
+Invariant: requests do not pass through the proxy unless the server file says so, and no fault applies to them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.maelstrom.clients import Clients
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.message import TYPE_CHARS_MAX, InvalidMessage, Message, build_line, decode_body, parse_line
+from cluster.maelstrom.outbox import Outbox
+from cluster.maelstrom.workloads.base import Workload
+from cluster.router.pipes import NodePipes
+from cluster.router.servers.adapter import Adapter
+from cluster.router.servers.etcd_client import EtcdClient
+from cluster.router.servers.kv_client import KvClient
+from cluster.router.servers.live_clock import LiveClock
+from cluster.router.servers.redis_client import RedisClient
+from cluster.servers.model import LOOPBACK, Server
+
+_BUILT_IN: dict[str, type[KvClient]] = {"etcd": EtcdClient, "redis": RedisClient}
+
+
+class Gateway:
+    """The `Transport` of `clients`. It calls `on_response` after each response.
+
+    `clients.ready` holds the servers that are ready and whose adapter, if they have one, has acknowledged `init`.
+    """
+
+    has_duplicated = False
+
+    def __init__(
+        self,
+        servers: Sequence[Server],
+        workload: Workload,
+        clock: LiveClock,
+        outbox: Outbox,
+        tasks: asyncio.TaskGroup,
+        on_response: Callable[[], None],
+    ) -> None:
+        self._names = {server.node: server.name for server in servers}
+        self._workload = workload
+        self._clock = clock
+        self._outbox = outbox
+        self._tasks = tasks
+        self._on_response = on_response
+        self._built_in = {
+            server.node: _BUILT_IN[server.client.kind](LOOPBACK, server.client.port, partial(self._warn, server.node))
+            for server in servers
+            if server.client and server.client.kind in _BUILT_IN
+        }
+        self._adapters: dict[NodeId, Adapter] = {}
+        self._adapter_started_us: dict[NodeId, Micros] = {}  # of those that have not acknowledged `init`
+        self._ready_servers: set[NodeId] = set()
+        self._requests: dict[str, asyncio.Task[None]] = {}  # of the built-in clients, by client name
+        self.clients = Clients(workload, self, clock, outbox)
+
+    def next_id(self) -> int:
+        return 0  # requests to servers are not logged, so they need no ID
+
+    def send(self, message: Message) -> None:
+        if message.dest in self._adapters:
+            self._adapters[message.dest].send(message.line)
+        else:
+            self._requests[message.src] = self._tasks.create_task(self._execute(message))
+
+    def set_server_ready(self, node: NodeId, is_ready: bool) -> None:
+        if is_ready:
+            self._ready_servers.add(node)
+        else:
+            self._ready_servers.discard(node)
+        if node in self._built_in:
+            self._built_in[node].close()
+        self._update_ready(node)
+
+    def expire(self, init_timeout_us: Micros) -> None:
+        """Time out requests and adapter handshakes, and close the connections of requests that are no longer awaited."""
+        self.clients.expire()
+        for name in [name for name in self._requests if not self.clients.is_pending(name)]:
+            self._requests.pop(name).cancel()
+        for node, started_us in list(self._adapter_started_us.items()):
+            if self._clock.lab_us - started_us >= init_timeout_us:
+                del self._adapter_started_us[node]
+                text = f"did not acknowledge init within {init_timeout_us / SECOND:g} s; flush stdout"
+                self._report_adapter(node, text, Severity.ADAPTER_FATAL)
+
+    def close(self) -> None:
+        """Cancel all requests, and close the connections and the adapters' stdin."""
+        for task in self._requests.values():
+            task.cancel()
+        for client in self._built_in.values():
+            client.close()
+        for node in list(self._adapters):
+            self.disconnect_adapter(node)
+
+    def _update_ready(self, node: NodeId) -> None:
+        has_client = node in self._built_in or (node in self._adapters and self._adapters[node].is_ready)
+        if has_client and node in self._ready_servers:
+            self.clients.ready.add(node)
+        else:
+            self.clients.ready.discard(node)
+
+    def _receive(self, message: Message) -> None:
+        if not self.clients.exists(message.dest):
+            raise InvalidMessage(f"unknown dest {message.dest[:TYPE_CHARS_MAX]!r}; respond to the request's src")
+        self._clock.update()
+        self._on_response()
+        self.clients.receive(message)
+
+    # ---- built-in clients -------------------------------------------------------------------------------------------
+
+    async def _execute(self, request: Message) -> None:
+        body = await self._built_in[request.dest].execute(decode_body(request))
+        del self._requests[request.src]
+        line = build_line(request.dest, request.src, {**body, "in_reply_to": request.header.msg_id})
+        try:
+            self._receive(parse_line(0, request.dest, line))
+        except InvalidMessage as error:  # a value that another client wrote can be too large
+            self._warn(request.dest, str(error))
+
+    def _warn(self, node: NodeId, text: str) -> None:
+        self._outbox.report_problem(node, "client", f"{self._names[node]}: {text}", Severity.WARNING)
+
+    # ---- adapters ---------------------------------------------------------------------------------------------------
+
+    def connect_adapter(self, node: NodeId, pipes: NodePipes) -> None:
+        setup = [{"type": "init", "node_id": node, "node_ids": list(self._names)}]
+        setup += filter(None, [self._workload.setup_request()])
+        self._adapter_started_us[node] = self._clock.lab_us
+        self._adapters[node] = Adapter(
+            node,
+            pipes,
+            setup,
+            partial(self._handle_adapter_ready, node),
+            self._receive,
+            partial(self._report_adapter, node),
+        )
+
+    def disconnect_adapter(self, node: NodeId) -> None:
+        if node in self._adapters:
+            self._adapters.pop(node).close()
+        self._adapter_started_us.pop(node, None)
+        self._update_ready(node)
+
+    def _handle_adapter_ready(self, node: NodeId) -> None:
+        self._adapter_started_us.pop(node, None)
+        self._update_ready(node)
+
+    def _report_adapter(self, node: NodeId, text: str, severity: Severity = Severity.VIOLATION) -> None:
+        self._outbox.report_problem(node, f"adapter {severity}", f"adapter of {self._names[node]}: {text}", severity)

@@ -1,0 +1,92 @@
+"""Monitors one server: waits until each of its processes is ready, checks its listeners, and then probes its role."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from cluster.core.types import SECOND
+from cluster.maelstrom.control import Severity
+from cluster.maelstrom.outbox import Outbox
+from cluster.router.servers import probes
+from cluster.router.servers.listeners import find_external_listener
+from cluster.router.servers.live_clock import LiveClock
+from cluster.router.servers.roles import RoleTracker
+from cluster.servers.model import LOOPBACK, Probe, Server
+from cluster.telemetry.control import OwnSpec
+from cluster.telemetry.events import NodeReady
+
+ROLE_INTERVAL_S: Final = 0.25
+_READY_INTERVAL_S = 0.05
+
+
+class ServerMonitor:
+    """Reports a server's readiness and problems to `outbox`, and its role to `roles`."""
+
+    def __init__(self, server: Server, options: OwnSpec, clock: LiveClock, outbox: Outbox, roles: RoleTracker) -> None:
+        self._server = server
+        self._options = options
+        self._clock = clock
+        self._outbox = outbox
+        self._roles = roles
+        self._has_been_ready = False
+
+    async def run(self, epoch: int, pid: int, on_ready: Callable[[], None]) -> None:
+        """Monitor one process. Cancel the call when the process exits."""
+        await self._wait_until_ready()
+        if not await self.check_listeners(pid):
+            return
+        self._has_been_ready = True
+        on_ready()
+        self._outbox.emit(NodeReady(self._server.node, self._clock.machine_us, epoch, pid, 0, 0))
+        while self._server.role is not None:
+            await self._probe_role(self._server.role)
+            await asyncio.sleep(ROLE_INTERVAL_S)
+
+    async def check_listeners(self, pid: int) -> bool:
+        """Return whether the listeners of a process group are permitted. Otherwise report a usage error."""
+        address = "" if self._options.allows_external else await asyncio.to_thread(find_external_listener, pid)
+        self._clock.update()
+        if address:
+            text = f"{self._server.name} listens on {address}; bind to {LOOPBACK} or pass --allow-external"
+            self._outbox.report_problem(self._server.node, "listener", text, Severity.MISCONFIGURED)
+        return not address
+
+    async def _wait_until_ready(self) -> None:
+        timeout_us = self._options.init_timeout_us
+        deadline_us: float = self._clock.lab_us + timeout_us
+        while reason := await self._explain_unready():
+            self._clock.update()
+            if self._clock.lab_us >= deadline_us:
+                deadline_us = float("inf")
+                text = f"{self._server.name} not ready after {timeout_us / SECOND:g} s: {reason}"
+                severity = Severity.WARNING if self._has_been_ready else Severity.FATAL
+                self._outbox.report_problem(self._server.node, "ready", text, severity)
+            await asyncio.sleep(_READY_INTERVAL_S)
+
+    async def _explain_unready(self) -> str:
+        """Probe the server once. Return why it is not ready, or ""."""
+        server = self._server
+        await self._clock.wait_until_running()
+        try:
+            # A readiness probe often requires a healthy cluster, which a server that restarts during a fault may lack.
+            if self._has_been_ready and server.role is not None:
+                await probes.read_role(server.role)
+            elif server.ready is not None:
+                await probes.check_ready(server.ready)
+        except probes.ProbeFailed as error:
+            return str(error)
+        return ""
+
+    async def _probe_role(self, probe: Probe) -> None:
+        await self._clock.wait_until_running()
+        freezes = self._clock.freezes
+        try:
+            result = await probes.read_role(probe)
+        except probes.ProbeFailed:
+            if freezes == self._clock.freezes:
+                self._roles.mark_unresponsive(self._server.node)
+            return
+        self._clock.update()
+        self._roles.observe(self._server.node, is_leader=result.is_leader, term=result.term)

@@ -1,0 +1,129 @@
+"""Runs the workload against the servers: the random operations, an operator's `put` and `get`, and the final reads."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from cluster.commands import model
+from cluster.core.types import SECOND, Micros, NodeId, Rng
+from cluster.maelstrom.control import Response, RouterSpec
+from cluster.maelstrom.generator import FinalReads, Generator
+from cluster.maelstrom.operator_requests import build_operation, build_response
+from cluster.maelstrom.outbox import Outbox
+from cluster.maelstrom.workloads import WORKLOADS
+from cluster.maelstrom.workloads.base import Workload
+from cluster.maelstrom.workloads.durable_kv import DurableKv
+from cluster.router.servers.gateway import Gateway
+from cluster.router.servers.live_clock import LiveClock
+from cluster.router.servers.roles import RoleTracker
+
+# The final reads wait this long for a single leader. Sentinel takes up to 12 s to demote a primary that has rejoined.
+SINGLE_LEADER_TIMEOUT_US: Final[Micros] = 20 * SECOND
+
+
+class ServerWorkload:
+    """The clients of one lab. Call `advance` at `next_due_us` and after each response, and `tick` periodically.
+
+    Attributes:
+        is_finished: Whether the final reads that `finish` started are complete.
+    """
+
+    def __init__(
+        self,
+        spec: RouterSpec,
+        roles: RoleTracker,
+        clock: LiveClock,
+        outbox: Outbox,
+        tasks: asyncio.TaskGroup,
+        create_rng: Callable[[str], Rng],
+        on_response: Callable[[], None],
+    ) -> None:
+        self._options = options = spec.own
+        self._roles = roles
+        self._clock = clock
+        self._outbox = outbox
+        self._rng = create_rng("routing")
+        self._servers = {server.node: server for server in spec.servers if server.client}
+        if options.workload in ("lin-kv", ""):
+            self._workload: Workload = DurableKv(options, spec.nodes, create_rng("workload"), clock)
+        else:
+            self._workload = WORKLOADS[options.workload](options, spec.nodes, create_rng("workload"))
+        self.gateway = Gateway(spec.servers, self._workload, clock, outbox, tasks, on_response)
+        self._clients = self.gateway.clients
+        self._clients.route = self._route
+        count = spec.clients if self._servers else 0
+        self._generator = Generator(self._workload, self._clients, list(self._servers), count, clock, create_rng("rate"))
+        self._finish_deadline_us: Micros | None = None  # set while the final reads are waiting to start
+        self._final_reads: FinalReads | None = None
+        self.paused: set[NodeId] = set()
+        self.is_finished = False
+
+    @property
+    def are_clients_ready(self) -> bool:
+        return self._clients.ready >= self._servers.keys()
+
+    @property
+    def next_due_us(self) -> Micros | None:
+        return None if self._clock.is_frozen else (self._final_reads or self._generator).next_due_us
+
+    def set_rate(self, rate: float) -> None:
+        self._generator.set_rate(rate)
+
+    def advance(self) -> None:
+        if not self._clock.is_frozen:
+            (self._final_reads or self._generator).advance()
+
+    def tick(self) -> None:
+        self.gateway.expire(self._options.init_timeout_us)
+        if self._finish_deadline_us is None or not self._generator.is_idle:
+            return
+        needs_leader = any(server.is_leader_only for server in self._servers.values())
+        if needs_leader and self._clients.ready and len(self._roles.leaders) != 1:
+            if self._clock.lab_us < self._finish_deadline_us:
+                return
+        self._finish_deadline_us = None
+        self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
+        self._final_reads = FinalReads(
+            self._workload, self._clients, list(self._servers), 0, self._clock, self._end_final_reads
+        )
+
+    def finish(self) -> None:
+        """Stop the random operations, and start the final reads once the servers have settled."""
+        self._generator.set_rate(0)
+        self._finish_deadline_us = self._clock.lab_us + SINGLE_LEADER_TIMEOUT_US
+
+    def run_operation(self, request: int, command: model.Put | model.Get) -> None:
+        """Send an operator's request to the leader or else to a random server, and respond when it completes."""
+        available = [node for node in self._servers if node in self._clients.ready - self.paused]
+        if self._roles.leader in available:
+            node = self._roles.leader
+        elif accepting := [node for node in available if not self._servers[node].is_leader_only]:
+            node = accepting[self._rng.randrange(len(accepting))]
+        else:
+            self._outbox.send(Response(request, False, "there is no leader" if available else "no server is running"))
+            return
+        assert node is not None
+        name = self._servers[node].name
+        operation = build_operation(command)
+        assert operation.request is not None
+        self._clients.invoke(
+            self._clients.create(node),
+            operation,
+            lambda outcome, result: self._outbox.send(build_response(request, command, name, outcome, result)),
+            node=node,
+            # The user's own clients may write any key except the workload's, and their writes are not in the history.
+            is_recorded=isinstance(operation.request["key"], int),
+        )
+
+    def _route(self, node: NodeId) -> NodeId | None:
+        if not self._servers[node].is_leader_only:
+            return node
+        leaders = [leader for leader in self._roles.leaders if leader in self._servers]
+        return leaders[self._rng.randrange(len(leaders))] if leaders else None
+
+    def _end_final_reads(self) -> None:
+        self._clients.abandon_timed_out()
+        self._final_reads = None
+        self.is_finished = True

@@ -1,0 +1,107 @@
+"""Builds the `LabSpec` that runs a server file, for the command line and the Python API."""
+
+from __future__ import annotations
+
+import shutil
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.commands.dialect import LAB, OWN_LAB, Dialect, server_dialect
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from cluster.core.types import SECOND, Micros
+from cluster.maelstrom.workloads import WORKLOADS
+from cluster.processes.ports import ALLOCATED_MAX
+from cluster.processes.valkey import find_embedded_valkey
+from cluster.servers.config import check_workload
+from cluster.servers.loading import load_server_file, require_programs
+from cluster.servers.model import Server, ServerFile
+from cluster.telemetry.control import LabSpec, OwnSpec
+from cluster.telemetry.servers import count_ports, map_targets
+
+NO_WORKLOAD: Final = "none"
+READY_TIMEOUT_US: Final[Micros] = 30 * SECOND
+
+_DEFAULT_OPTIONS = OwnSpec(command=())
+_REDIS_PROGRAMS = ("redis-server", "valkey-server")
+
+
+def build_server_spec(
+    path: str,
+    *,
+    workload: str | None = None,
+    rate: float = 20.0,
+    clients: int = 0,
+    seed: int | None = None,
+    record: str = "",
+    keep: bool = False,
+    allow_external: bool = False,
+    ready_timeout_us: Micros = READY_TIMEOUT_US,
+    options: OwnSpec = _DEFAULT_OPTIONS,
+) -> LabSpec:
+    """Read a server file, and return the specification of its lab.
+
+    Args:
+        workload: Overrides the file's workload. With `NO_WORKLOAD`, the servers run only for the user's own clients.
+        clients: The number of workload clients. 0: two for each server that has a `client`.
+        allow_external: Whether servers may listen on addresses other than loopback.
+        options: The options that are shared with message nodes, such as `nemesis` and `log_dir`.
+
+    Raises:
+        UsageError: If the file is invalid, or cannot run the workload.
+        EnvironmentFailed: If a program is not installed.
+    """
+    file = _select_workload(load_server_file(path, WORKLOADS), workload)
+    file = replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
+    if count_ports(file) > ALLOCATED_MAX:
+        raise UsageError(f"{path}: the servers and proxies need {count_ports(file)} ports; the limit is {ALLOCATED_MAX}")
+    require_programs(file)
+    return LabSpec(
+        nodes=len(file.nodes),
+        members=file.nodes,
+        initial_voters=tuple(server.node for server in file.servers if server.role) or file.nodes,
+        seed=seed,
+        keep=keep,
+        record=record,
+        workload_rate=rate if file.workload else 0.0,
+        clients=clients or max(1, 2 * sum(server.client is not None for server in file.servers)),
+        preloads=("cluster.router.servers.process",),
+        own=replace(
+            options,
+            command=(),
+            workload=file.workload,
+            init_timeout_us=ready_timeout_us,
+            servers=file,
+            allows_external=allow_external,
+        ),
+    )
+
+
+def dialect_of(spec: LabSpec) -> Dialect:
+    """Return the dialect in which to parse a script for a lab that has not started yet."""
+    if spec.own is None:
+        return LAB
+    return OWN_LAB if spec.own.servers is None else server_dialect(map_targets(spec.own.servers.servers))
+
+
+def _select_workload(file: ServerFile, workload: str | None) -> ServerFile:
+    """Return the file with the workload to run. That is "", and no server has a client, if there is none."""
+    has_clients = any(server.client for server in file.servers)
+    if workload == NO_WORKLOAD or (workload is None and not has_clients):
+        return replace(file, workload="", servers=tuple(replace(server, client=None) for server in file.servers))
+    workload = file.workload if workload is None else workload
+    if workload not in WORKLOADS:
+        raise UsageError(f"unknown workload {workload[:40]!r}{did_you_mean(workload[:40], WORKLOADS)}")
+    if not has_clients:
+        raise UsageError(f"{file.path}: the {workload} workload needs a server with a client key")
+    check_workload(file, workload)
+    return replace(file, workload=workload)
+
+
+def _substitute_valkey(server: Server) -> Server:
+    """Run the embedded Valkey instead of a Redis or Valkey server that is not on PATH."""
+    program, *arguments = server.command
+    if program not in _REDIS_PROGRAMS or shutil.which(program, path=server.env.get("PATH")):
+        return server
+    return replace(server, command=(find_embedded_valkey() or program, *arguments))

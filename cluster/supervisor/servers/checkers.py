@@ -1,0 +1,94 @@
+"""The checks of a server file, in addition to those of message nodes.
+
+- `acked` is violated if an acknowledged lin-kv write is lost (see `durability`).
+- `NO_CRASHES` is violated if a server exits by itself.
+- `ELECTION_SAFETY` is violated if two servers keep reporting that they lead the same term. Without terms, several
+  leaders are only reported, because some systems allow them.
+- `PROTOCOL` applies only to adapters.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
+from cluster.core.types import MS, SECOND, Micros
+from cluster.maelstrom.control import Problem, Severity
+from cluster.supervisor.checkers import Publish
+from cluster.supervisor.own.checkers import ELECTION_SAFETY, NO_CRASHES, PROTOCOL, OwnCheckers
+from cluster.supervisor.own.final_result import FinalResult
+from cluster.supervisor.servers.durability import DurabilityCheck
+from cluster.supervisor.servers.leader_overlaps import LeaderOverlaps, Overlap
+from cluster.telemetry.control import SLOT_PREFIX, HistoryLine, OwnSpec
+from cluster.telemetry.events import Event
+from cluster.telemetry.traffic import TrafficCounted
+
+
+class ServerCheckers(OwnCheckers):
+    def __init__(
+        self, options: OwnSpec, publish: Publish, record_line: Callable[[HistoryLine], None], clock: LabClock
+    ) -> None:
+        assert options.servers is not None, "this class is only for server files"
+        super().__init__(options, publish, record_line, clock)
+        servers = options.servers.servers
+        self._names = {server.node: server.name for server in servers}
+        self._has_adapters = any(server.client and server.client.command for server in servers)
+        self._durability = DurabilityCheck(self._names)
+        self._overlaps = LeaderOverlaps()
+
+    def _feed_check(self, line: HistoryLine) -> None:
+        if line.key.startswith(SLOT_PREFIX):
+            self._durability.feed(line)
+        else:
+            super()._feed_check(line)
+
+    def handle_event(self, event: Event) -> None:
+        super().handle_event(event)
+        if isinstance(event, TrafficCounted):
+            for overlap in self._overlaps.feed(event, self._clock.past_lab_time(event.at_us) - self._opened_us):
+                severity = Severity.TWO_LEADERS if overlap.term else Severity.WARNING
+                self.report_problem(Problem(overlap.nodes[-1], severity, self._describe_leaders(overlap)))
+
+    def _describe_leaders(self, overlap: Overlap) -> str:
+        count = "two" if len(overlap.nodes) == 2 else len(overlap.nodes)
+        term = f" in term {overlap.term}" if overlap.term else ""
+        return f"{count} leaders{term}: {' and '.join(self._names[node] for node in overlap.nodes)}"
+
+    def _count_checked(self) -> dict[str, int]:
+        checked = {NO_CRASHES: len(self._names)}
+        if self._has_adapters:
+            checked[PROTOCOL] = self._counts["invoke"]
+        if self._terms_seen:
+            checked[ELECTION_SAFETY] = self._terms_seen
+        return checked
+
+    def _emit_final_statuses(self, now: Micros) -> None:
+        super()._emit_final_statuses(now)
+        if self._options.workload == "lin-kv":
+            self._emit_status(self._durability.name, self._durability.finish(), now)
+
+    def _explain_vacuity(self, from_checker: str) -> str:
+        return super()._explain_vacuity(from_checker) if self._options.workload else self._find_ineffective_partition()
+
+    def _find_ineffective_partition(self) -> str:
+        if self._partitions and not self._traffic.node_messages:
+            return "no connection between servers passed through a proxy; make them advertise their {PORT.proxy} ports"
+        number = self._find_partition_without_drops()
+        return "" if number is None else f"partition #{number} blocked no traffic between servers"
+
+    def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
+        notes = [
+            f"{self._describe_leaders(overlap)} from {overlap.began_us / SECOND:.1f} to {overlap.last_us / SECOND:.1f} s"
+            for overlap in self._overlaps.confirmed
+        ]
+        if not self._options.workload:
+            notes.append("no workload ran, so no client history was checked")
+        return (*notes, *super()._build_notes(result))
+
+    def _compute_metrics(self) -> dict[str, float]:
+        metrics = super()._compute_metrics()
+        metrics.pop("server_messages_per_op", None)  # a byte stream has no messages to count
+        if self._overlaps.total_us:
+            metrics["two_leaders_ms"] = self._overlaps.total_us // MS
+        return metrics | {f"lost_writes.{node}": count for node, count in self._durability.count_lost().items()}

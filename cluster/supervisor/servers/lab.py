@@ -1,0 +1,96 @@
+"""A lab that runs the servers of a server file. Its phases, faults and nemesis are those of message nodes."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Final
+
+from msgspec.structs import replace
+
+from cluster.core.types import NodeId
+from cluster.maelstrom import control
+from cluster.supervisor.own.lab import FOREVER_US, OwnLab
+from cluster.supervisor.servers.checkers import ServerCheckers
+from cluster.supervisor.servers.members import ServerMembers
+from cluster.telemetry import events as e
+from cluster.telemetry import traffic
+from cluster.telemetry.control import HistoryLine
+from cluster.telemetry.view import LINE_CHARS_MAX, ClusterView
+
+ADAPTER_RESTART_S: Final = 1.0
+
+
+class ServerLab(OwnLab):
+    checkers: ServerCheckers
+    members: ServerMembers
+    members_type = ServerMembers
+
+    def _create_checkers(self, record_history: Callable[[HistoryLine], None]) -> ServerCheckers:
+        return ServerCheckers(self.options, self.event_hub.emit, record_history, self.clock)
+
+    def _describe(self) -> e.LabOpened:
+        assert self.options.servers is not None, "this class is only for server files"
+        program = self.options.servers.path[:LINE_CHARS_MAX]
+        return replace(super()._describe(), program=program, servers=self.members.describe_servers())
+
+    async def _start_nodes(self) -> None:
+        """Start each server once its dependencies are ready, and wait for the clients and the first leader."""
+        while self._list_startable(self.event_hub.view) or not _are_all_up(self.event_hub.view):
+            if self.phase != traffic.STARTING:
+                return
+            for node in self._list_startable(self.event_hub.view):
+                self.members.start_node(node, "started")
+            await self.event_hub.wait_until(
+                lambda view: _are_all_up(view) or bool(self._list_startable(view)), FOREVER_US
+            )
+        await self.router.request(control.AwaitCluster)
+
+    def _list_startable(self, view: ClusterView) -> list[NodeId]:
+        return [
+            node
+            for node, server in self.members.servers.items()
+            if self.fleet.never_started(node) and all(view.nodes[other].process == "up" for other in server.depends_on)
+        ]
+
+    def handle_event(self, event: e.Event) -> None:
+        super().handle_event(event)
+        if isinstance(event, e.NodeReady):
+            self._start_adapter(control.adapter_of(event.node))
+
+    def _start_adapter(self, adapter: str) -> None:
+        node = self.members.adapters.get(adapter)
+        if node is not None and self.fleet.should_run(node) and not self.ending and self.phase != traffic.FAILED:
+            self.fleet.set_running(adapter, True, "started")
+
+    async def _restart_adapter(self, adapter: str) -> None:
+        await asyncio.sleep(ADAPTER_RESTART_S)
+        self._start_adapter(adapter)
+
+    def _report_exit(self, exit: e.UnexpectedExit, status: str, cause: str) -> None:
+        name = self.members.name_of(exit.process)
+        log = f"(see {self.members.log_path(exit.process)})"
+        if self.phase == traffic.STARTING:
+            is_daemon = exit.exit_code == 0 and exit.process not in self.members.adapters
+            advice = "; a server must stay in the foreground" if is_daemon else ""
+            self._fail(f"{name} {status} during startup{cause}{advice} {log}")
+        elif exit.process in self.members.adapters:  # many adapters exit when a fault breaks their connection
+            text = f"{name} {status}{cause}; restarting it {log}"
+            self.checkers.report_problem(control.Problem(self.members.adapters[exit.process], control.Severity.WARNING, text))
+            self.tasks.create_task(self._restart_adapter(exit.process))
+        elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
+            text = f"{name} {status}{cause} {log}"
+            self.checkers.report_problem(control.Problem(exit.process, control.Severity.CRASH, text))
+
+    def _handle_router_report(self, report: control.FromRouter) -> None:
+        match report:
+            case control.Problem(severity=control.Severity.MISCONFIGURED):
+                self._fail(report.text, is_usage_error=True)
+            case control.Problem(severity=control.Severity.ADAPTER_FATAL) if self.phase == traffic.STARTING:
+                self._fail(f"{report.text} (see {self.members.log_path(control.adapter_of(report.node))})")
+            case _:
+                super()._handle_router_report(report)
+
+
+def _are_all_up(view: ClusterView) -> bool:
+    return all(node.process == "up" for node in view.nodes.values())

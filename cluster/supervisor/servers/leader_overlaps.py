@@ -1,0 +1,69 @@
+"""Finds the periods in which several servers were leaders in the same term, or without any terms.
+
+Probes sample each server at a different moment, and a new etcd leader briefly reports its previous term. A short
+overlap therefore proves nothing, and is ignored.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from typing import Final
+
+from cluster.core.types import SECOND, Micros, NodeId
+from cluster.telemetry.servers import LEADER
+from cluster.telemetry.traffic import TrafficCounted
+
+OVERLAP_MIN_US: Final[Micros] = 2 * SECOND
+OVERLAPS_MAX: Final = 5  # that are kept for the report
+_REPORTS_MIN = 4  # so that a stall of the router between two reports does not count
+
+
+@dataclass(slots=True)
+class Overlap:
+    """A period in which all of `nodes` were leaders. `term` is 0 if terms are unknown."""
+
+    nodes: tuple[NodeId, ...]
+    term: int
+    began_us: Micros
+    last_us: Micros
+    reports: int = 0
+
+    @property
+    def is_confirmed(self) -> bool:
+        return self.reports >= _REPORTS_MIN and self.last_us - self.began_us >= OVERLAP_MIN_US
+
+
+class LeaderOverlaps:
+    """Tracks the overlaps in a sequence of traffic reports.
+
+    Attributes:
+        confirmed: The first `OVERLAPS_MAX` overlaps.
+        total_us: The duration of all confirmed overlaps.
+    """
+
+    def __init__(self) -> None:
+        self._open: dict[tuple[int, tuple[NodeId, ...]], Overlap] = {}
+        self.confirmed: list[Overlap] = []
+        self.total_us: Micros = 0
+
+    def feed(self, counts: TrafficCounted, lab_us: Micros) -> list[Overlap]:
+        """Process the roles at a lab time, and return the overlaps that they have just confirmed."""
+        leaders_by_term: defaultdict[int, list[NodeId]] = defaultdict(list)
+        for server in counts.nodes:
+            if server.role == LEADER:
+                leaders_by_term[server.term].append(server.node)
+        keys = [(term, tuple(nodes)) for term, nodes in leaders_by_term.items() if len(nodes) > 1]
+        self._open = {key: self._open.get(key) or Overlap(key[1], key[0], lab_us, lab_us) for key in keys}
+        newly_confirmed = []
+        for overlap in self._open.values():
+            was_confirmed = overlap.is_confirmed
+            counted_us = overlap.last_us if was_confirmed else overlap.began_us
+            overlap.last_us = lab_us
+            overlap.reports += 1
+            if overlap.is_confirmed:
+                self.total_us += lab_us - counted_us
+                if not was_confirmed:
+                    newly_confirmed.append(overlap)
+        self.confirmed = (self.confirmed + newly_confirmed)[:OVERLAPS_MAX]
+        return newly_confirmed

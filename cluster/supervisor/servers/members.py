@@ -1,0 +1,110 @@
+"""Configures the processes of a server file: the router, each server, and each server's adapter if it has one."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from cluster.core.types import NodeId
+from cluster.maelstrom.control import LaunchSpec, ServerSetup, adapter_of
+from cluster.servers.model import Allocation, Server
+from cluster.servers.placeholders import expand_servers
+from cluster.supervisor.own.members import ROUTER, OwnMembers
+from cluster.telemetry.servers import ServerInfo, ServerPort
+from cluster.telemetry.view import LINE_CHARS_MAX
+
+
+class ServerMembers(OwnMembers):
+    """Assigns ports and data directories to the servers.
+
+    Attributes:
+        servers: The servers, with their placeholders expanded.
+        adapters: The node of each adapter, by the adapter's process name.
+    """
+
+    def _register_processes(self) -> None:
+        file = self._options.servers
+        assert file is not None, "this class is only for server files"
+        free_ports = iter(self._location.server_ports)
+        self._allocations = {server.node: self._allocate(server, free_ports) for server in file.servers}
+        self.servers = {server.node: server for server in expand_servers(file, self._allocations, self._location.run)}
+        self.adapters = {
+            adapter_of(node): node for node, server in self.servers.items() if server.client and server.client.command
+        }
+        super()._register_processes()
+        for adapter in self.adapters:
+            launch = partial(self._build_adapter_launch, adapter)
+            self._fleet.register(adapter, launch, is_node=False, is_external=True, can_pause=False)
+
+    def _allocate(self, server: Server, free_ports: Iterator[int]) -> Allocation:
+        return Allocation(
+            data_dir=str(self._data_dir(server.node)),
+            ports={name: next(free_ports) for name in server.ports},
+            proxy_ports={name: next(free_ports) for name in server.proxied},
+        )
+
+    def name_of(self, process: str) -> str:
+        if process in self.adapters:
+            return adapter_of(self.name_of(self.adapters[process]))
+        return self.servers[process].name if process in self.servers else process
+
+    def describe_servers(self) -> tuple[ServerInfo, ...]:
+        return tuple(
+            ServerInfo(
+                node=node,
+                name=server.name,
+                group=server.group,
+                ports=self._list_ports(node),
+                client=_describe_client(server),
+                command=shlex.join(server.command)[:LINE_CHARS_MAX],
+                has_role=server.role is not None,
+                client_address=server.address,
+            )
+            for node, server in self.servers.items()
+        )
+
+    def _list_ports(self, node: NodeId) -> tuple[ServerPort, ...]:
+        allocation = self._allocations[node]
+        return tuple(ServerPort(name, port, allocation.proxy_ports.get(name, 0)) for name, port in allocation.ports.items())
+
+    def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
+        server = self.servers[node]
+        return self._build_launch(node, node, epoch, server.command, ServerSetup(server.env, server.files))
+
+    def _build_adapter_launch(self, adapter: str, epoch: int) -> tuple[str, bytes, Path]:
+        server = self.servers[self.adapters[adapter]]
+        assert server.client is not None
+        return self._build_launch(adapter, server.node, epoch, server.client.command, None)
+
+    def _build_launch(
+        self, process: str, node: NodeId, epoch: int, command: tuple[str, ...], setup: ServerSetup | None
+    ) -> tuple[str, bytes, Path]:
+        spec = LaunchSpec(
+            node=node,
+            epoch=epoch,
+            command=tuple(map(os.fsencode, command)),
+            python_path=self._options.python_path,
+            data_dir=str(self._data_dir(node)),
+            pipes_path=self._pipes_socket,
+            process=process,
+            server=setup,
+        )
+        return "cluster.router.launcher:run", msgspec.msgpack.encode(spec), self.log_path(process)
+
+    def _build_router_launch(self, _epoch: int) -> tuple[str, bytes, Path]:
+        proxies = tuple(
+            (node, port.proxy_port, port.port) for node in self.nodes for port in self._list_ports(node) if port.proxy_port
+        )
+        spec = msgspec.structs.replace(self._build_router_spec(), servers=tuple(self.servers.values()), proxies=proxies)
+        return "cluster.router.servers.process:run", msgspec.msgpack.encode(spec), self.log_path(ROUTER)
+
+
+def _describe_client(server: Server) -> str:
+    if server.client is None:
+        return ""
+    return f"{server.client.kind}://{server.client.address}" if server.client.address else server.client.kind
