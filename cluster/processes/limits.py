@@ -37,6 +37,11 @@ def check_limits(subject: str, *, files: int, processes: int) -> None:
         )
 
 
+def raise_open_file_limit(files: int) -> None:
+    """Raise this process's soft limit on open files towards `files`."""
+    _raise_limit(resource.RLIMIT_NOFILE, files)
+
+
 def describe_limit_error(error: BaseException) -> str:
     """Return an actionable message if `error` means that a file or process limit was hit, and "" otherwise."""
     if isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE):

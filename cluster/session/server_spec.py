@@ -55,7 +55,9 @@ def build_server_spec(
     file = _select_workload(load_server_file(path, WORKLOADS), workload)
     file = replace(file, servers=tuple(map(_substitute_valkey, file.servers)))
     if count_ports(file) > ALLOCATED_MAX:
-        raise UsageError(f"{path}: the servers and proxies need {count_ports(file)} ports; the limit is {ALLOCATED_MAX}")
+        raise UsageError(
+            f"{path}: the servers and proxies need {count_ports(file)} ports; the limit is {ALLOCATED_MAX}"
+        )
     require_programs(file)
     return LabSpec(
         nodes=len(file.nodes),

@@ -137,7 +137,13 @@ def _are_possible_servers(lab: e.LabOpened) -> bool:
         and len(server.command) <= LINE_CHARS_MAX
         and all(
             len(text) <= LINE_CHARS_MAX
-            for text in (server.name, server.group, server.client, server.client_address, *(port.name for port in server.ports))
+            for text in (
+                server.name,
+                server.group,
+                server.client,
+                server.client_address,
+                *(port.name for port in server.ports),
+            )
         )
         for server in lab.servers
     )

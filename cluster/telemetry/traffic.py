@@ -116,8 +116,8 @@ class LinkTraffic(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
     `sent` includes dropped messages. `fault` is the ID of the last fault that dropped one, or 0.
 
-    Between servers, `sent` counts the connections that `source` dialed, and `in_flight` those that are open. `dropped`
-    counts the bytes and connections that partitions blocked. `bytes_per_s` replaces `sent_per_s`.
+    Between servers, `sent` counts the proxy's reads from TCP connections, and `dropped` counts the bytes and
+    connections that partitions blocked. `bytes_per_s` is measured only for servers.
     """
 
     source: str

@@ -19,11 +19,11 @@ from pathlib import Path
 import msgspec
 
 from cluster.backends.address import ETCD
-from cluster.processes.environment import exec_server
 from cluster.backends.etcd.policy import lease_ms
 from cluster.backends.group import Group, GroupSpec, Launch, Trace, pid_file
 from cluster.commands.roster import Roster, resolve
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed
+from cluster.processes.environment import exec_server
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.

@@ -20,9 +20,9 @@ import msgspec
 from aiomqtt import Client, MqttError
 
 from cluster.backends.address import MQTT, parse_urls
-from cluster.processes.environment import bypass_proxy_for_loopback
 from cluster.backends.reachability import RESPONSE_TIMEOUT_S, build_tls_context
 from cluster.core.errors import EnvironmentFailed
+from cluster.processes.environment import bypass_proxy_for_loopback
 
 TIMEOUT_S = 30.0
 # The prefix of every topic that a run uses. Permissions on this prefix are sufficient.

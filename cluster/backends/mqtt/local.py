@@ -17,10 +17,10 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.processes.environment import exec_server
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.backends.mqtt.embedded import CHECK, PORTS_EACH, PRELOADS, URLS, USER, Server, wait_for_broker
 from cluster.core.errors import EnvironmentFailed
+from cluster.processes.environment import exec_server
 
 __all__ = ["CHECK", "PACKAGES", "PORTS_EACH", "PRELOADS", "URLS", "MosquittoGroup", "prepare", "serve"]
 

@@ -8,8 +8,6 @@ Invariants:
 from __future__ import annotations
 
 import asyncio
-import importlib.util
-import os
 import secrets
 import shutil
 from pathlib import Path
@@ -19,9 +17,9 @@ from urllib.parse import urlsplit
 import msgspec
 
 from cluster.backends.address import REDIS
-from cluster.processes.environment import exec_server
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.core.errors import EnvironmentFailed
+from cluster.processes.environment import exec_server
 from cluster.processes.valkey import find_embedded_valkey
 
 # The attributes of a backend module, as documented in `cluster.backends.group.Kind`.

@@ -81,7 +81,7 @@ class Gateway:
         self._update_ready(node)
 
     def expire(self, init_timeout_us: Micros) -> None:
-        """Time out requests and adapter handshakes, and close the connections of requests that are no longer awaited."""
+        """Time out requests and adapter handshakes, and close the connections of abandoned requests."""
         self.clients.expire()
         for name in [name for name in self._requests if not self.clients.is_pending(name)]:
             self._requests.pop(name).cancel()

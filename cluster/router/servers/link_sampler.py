@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.proxy.links import CLIENT, LinkCounters
@@ -15,60 +15,59 @@ _RATE_WINDOW_MIN_US: Micros = SECOND // 4
 _Pair = tuple[NodeId, NodeId]
 
 
+class _Rates(NamedTuple):
+    reads_per_s: float = 0.0
+    bytes_per_s: float = 0.0
+    blocked_per_s: float = 0.0
+
+
 class LinkSampler:
+    """Keeps the previous counters, from which it computes the rates."""
+
     def __init__(self) -> None:
-        self._attributed: Counter[_Pair] = Counter()
-        self._blocked_by_fault: Counter[int] = Counter()
         self._previous: dict[_Pair, LinkCounters] = {}
-        self._rates: dict[_Pair, tuple[float, float]] = {}  # bytes sent and blocked, per second
+        self._rates: dict[_Pair, _Rates] = {}
         self._sampled_us: Micros = 0
 
-    def attribute_blocked(self, links: Sequence[LinkCounters]) -> None:
-        """Credit what was blocked since the last call to each link's partition. Call this before the faults change."""
-        for link in links:
-            pair = (link.source, link.target)
-            if link.blocked > self._attributed[pair]:
-                self._blocked_by_fault[link.fault_id] += link.blocked - self._attributed[pair]
-                self._attributed[pair] = link.blocked
-
     def sample(self, links: Sequence[LinkCounters], now_us: Micros) -> TrafficCounted:
-        """Return the counters of the links, without those of the nodes."""
-        self.attribute_blocked(links)
+        """Return the counters of the links, without those of the nodes and faults."""
         if now_us - self._sampled_us >= _RATE_WINDOW_MIN_US:
             self._update_rates(links, (now_us - self._sampled_us) / SECOND)
             self._sampled_us = now_us
         between_servers = [link for link in links if link.source not in (CLIENT, link.target) and link.target != CLIENT]
-        connections = sum(link.connections for link in between_servers)
+        server_messages = sum(link.reads + link.connections for link in between_servers)
         return TrafficCounted(
             at_us=now_us,
             links=tuple(map(self._describe, links)),
-            messages=sum(link.connections for link in links),
-            server_messages=connections,
-            node_messages=connections,
+            messages=sum(link.reads + link.connections for link in links),
+            server_messages=server_messages,
+            node_messages=server_messages,
             dropped=sum(link.blocked for link in links),
-            drops_by_fault=dict(self._blocked_by_fault),
         )
 
     def _update_rates(self, links: Sequence[LinkCounters], elapsed_s: float) -> None:
         for link in links:
             pair = (link.source, link.target)
             before = self._previous.get(pair) or LinkCounters(*pair)
-            sent_bytes = link.sent_bytes - before.sent_bytes
-            self._rates[pair] = (sent_bytes / elapsed_s, (link.blocked - before.blocked) / elapsed_s)
+            self._rates[pair] = _Rates(
+                (link.reads - before.reads) / elapsed_s,
+                (link.sent_bytes - before.sent_bytes) / elapsed_s,
+                (link.blocked - before.blocked) / elapsed_s,
+            )
             self._previous[pair] = link
 
     def _describe(self, link: LinkCounters) -> LinkTraffic:
-        bytes_per_s, blocked_per_s = self._rates.get((link.source, link.target), (0.0, 0.0))
+        rates = self._rates.get((link.source, link.target), _Rates())
         return LinkTraffic(
             source=CLIENTS if link.source == CLIENT else link.source,
             target=CLIENTS if link.target == CLIENT else link.target,
-            sent=link.connections,
+            sent=link.reads,
             sent_bytes=link.sent_bytes,
             dropped=link.blocked,
-            in_flight=link.open_connections,
+            in_flight=0,
             held=0,
-            sent_per_s=0.0,
-            dropped_per_s=blocked_per_s,
+            sent_per_s=rates.reads_per_s,
+            dropped_per_s=rates.blocked_per_s,
             fault=link.fault_id,
-            bytes_per_s=bytes_per_s,
+            bytes_per_s=rates.bytes_per_s,
         )

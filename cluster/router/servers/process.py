@@ -34,7 +34,8 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.maelstrom import control
 from cluster.maelstrom.outbox import Outbox
 from cluster.net.framing import Codec, FrameSplitter
-from cluster.proxy.server_proxy import Refusal, ServerProxy
+from cluster.processes.limits import RECOMMENDED_OPEN_FILES, raise_open_file_limit
+from cluster.proxy.server_proxy import CONNECTIONS_MAX, Refusal, ServerProxy
 from cluster.router.launcher import HANDOVER_BYTES_MAX, HANDOVER_PIPES, Handover
 from cluster.router.pipes import NodePipes
 from cluster.router.process_groups import USAGE_INTERVAL_US, UsageMeter
@@ -54,6 +55,7 @@ _FIRST_LEADER_TIMEOUT_US: Micros = 10 * SECOND
 _SHUTDOWN_S = 0.3  # how long to keep reading the servers' output at shutdown
 _REFUSAL_TEXTS = {
     Refusal.OTHER_USER: "the proxy refused a connection from another user's process",
+    Refusal.UNKNOWN_OWNER: "the proxy dropped a connection that was closed before its owner could be identified",
     Refusal.CONNECTION_LIMIT: "the proxy refused a connection because too many are open",
 }
 
@@ -67,6 +69,7 @@ class _Stopped(Exception):
 def run(payload: bytes) -> None:
     """Run the router that `payload`, a msgpack `RouterSpec`, describes."""
     spec = msgspec.msgpack.decode(payload, type=control.RouterSpec)
+    raise_open_file_limit(RECOMMENDED_OPEN_FILES + 2 * CONNECTIONS_MAX)
     with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as supervisor:
         listener.bind(spec.pipes_path)
         listener.listen(2 * len(spec.nodes))
@@ -82,7 +85,7 @@ async def _serve(spec: control.RouterSpec, listener: socket.socket, supervisor: 
     except* _Stopped:
         pass
     except* EnvironmentFailed as errors:
-        print(errors.exceptions[0], file=sys.stderr)
+        sys.stderr.write(f"{errors.exceptions[0]}\n")
         raise SystemExit(1) from None
 
 
@@ -193,7 +196,6 @@ class ServerRouter:
     def _handle_control(self, message: control.ToRouter) -> None:
         match message:
             case SetPlan(plan=plan):
-                self._links.attribute_blocked(self._proxy.counters())
                 self._proxy.set_plan(plan)
                 for node in self._spec.nodes:
                     self._outbox.emit(FaultPlanApplied(node, self._clock.machine_us, plan.version))
@@ -223,10 +225,11 @@ class ServerRouter:
         """Respond once the clients are ready and a leader is known, or the time for electing one has passed."""
         deadline_us = self._clock.lab_us + min(_FIRST_LEADER_TIMEOUT_US, self._spec.own.init_timeout_us)
         has_roles = any(server.role for server in self._spec.servers)
-        while not self._workload.are_clients_ready or (
-            has_roles and not self._roles.leaders and self._clock.lab_us < deadline_us
-        ):
+        while True:
             await asyncio.sleep(_TICK_US / SECOND)
+            awaits_leader = has_roles and not self._roles.leaders and self._clock.lab_us < deadline_us
+            if self._workload.are_clients_ready and not awaits_leader:
+                break
         if has_roles and not self._roles.leaders:
             text = "no server reports that it is the leader; check the role probe in the server file"
             self._outbox.report_problem("", "no leader", text, control.Severity.WARNING)
@@ -318,6 +321,7 @@ class ServerRouter:
             replace(
                 self._links.sample(self._proxy.counters(), self._counted_us),
                 nodes=tuple(map(self._describe_server, self._spec.nodes)),
+                drops_by_fault=self._proxy.blocked_by_fault(),
                 late=clients.late,
                 timeouts=clients.timeouts,
                 stale_leaders=self._roles.stale_leaders,

@@ -54,7 +54,9 @@ class ServerWorkload:
         self._clients = self.gateway.clients
         self._clients.route = self._route
         count = spec.clients if self._servers else 0
-        self._generator = Generator(self._workload, self._clients, list(self._servers), count, clock, create_rng("rate"))
+        self._generator = Generator(
+            self._workload, self._clients, list(self._servers), count, clock, create_rng("rate")
+        )
         self._finish_deadline_us: Micros | None = None  # set while the final reads are waiting to start
         self._final_reads: FinalReads | None = None
         self.paused: set[NodeId] = set()
@@ -80,9 +82,9 @@ class ServerWorkload:
         if self._finish_deadline_us is None or not self._generator.is_idle:
             return
         needs_leader = any(server.is_leader_only for server in self._servers.values())
-        if needs_leader and self._clients.ready and len(self._roles.leaders) != 1:
-            if self._clock.lab_us < self._finish_deadline_us:
-                return
+        is_unsettled = needs_leader and bool(self._clients.ready) and len(self._roles.leaders) != 1
+        if is_unsettled and self._clock.lab_us < self._finish_deadline_us:
+            return
         self._finish_deadline_us = None
         self._clients.abandon_timed_out()  # a write must not be acknowledged after the final reads
         self._final_reads = FinalReads(

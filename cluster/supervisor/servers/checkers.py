@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.clock.lab_clock import LabClock
-from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
 from cluster.maelstrom.control import Problem, Severity
 from cluster.supervisor.checkers import Publish
@@ -79,7 +78,8 @@ class ServerCheckers(OwnCheckers):
 
     def _build_notes(self, result: FinalResult) -> tuple[str, ...]:
         notes = [
-            f"{self._describe_leaders(overlap)} from {overlap.began_us / SECOND:.1f} to {overlap.last_us / SECOND:.1f} s"
+            f"{self._describe_leaders(overlap)} "
+            f"from {overlap.began_us / SECOND:.1f} to {overlap.last_us / SECOND:.1f} s"
             for overlap in self._overlaps.confirmed
         ]
         if not self._options.workload:

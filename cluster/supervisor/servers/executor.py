@@ -21,7 +21,11 @@ class ServerExecutor(OwnExecutor):
 
     def _check_phase(self, command: BaseCommand) -> None:
         phase = self._lab.phase
-        if phase == RUNNING or isinstance(command, model.Keep) or (phase == FINISHED and isinstance(command, model.Get)):
+        if (
+            phase == RUNNING
+            or isinstance(command, model.Keep)
+            or (phase == FINISHED and isinstance(command, model.Get))
+        ):
             return
         if phase not in (FINISHING, FINISHED):
             raise UsageError("the servers are still starting: wait until all are ready")

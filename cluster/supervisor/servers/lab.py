@@ -76,7 +76,9 @@ class ServerLab(OwnLab):
             self._fail(f"{name} {status} during startup{cause}{advice} {log}")
         elif exit.process in self.members.adapters:  # many adapters exit when a fault breaks their connection
             text = f"{name} {status}{cause}; restarting it {log}"
-            self.checkers.report_problem(control.Problem(self.members.adapters[exit.process], control.Severity.WARNING, text))
+            self.checkers.report_problem(
+                control.Problem(self.members.adapters[exit.process], control.Severity.WARNING, text)
+            )
             self.tasks.create_task(self._restart_adapter(exit.process))
         elif exit.crashed or not exit.signal:  # a signal from outside is just another fault
             text = f"{name} {status}{cause} {log}"

@@ -70,7 +70,9 @@ class ServerMembers(OwnMembers):
 
     def _list_ports(self, node: NodeId) -> tuple[ServerPort, ...]:
         allocation = self._allocations[node]
-        return tuple(ServerPort(name, port, allocation.proxy_ports.get(name, 0)) for name, port in allocation.ports.items())
+        return tuple(
+            ServerPort(name, port, allocation.proxy_ports.get(name, 0)) for name, port in allocation.ports.items()
+        )
 
     def _build_node_launch(self, node: NodeId, epoch: int) -> tuple[str, bytes, Path]:
         server = self.servers[node]
@@ -98,7 +100,10 @@ class ServerMembers(OwnMembers):
 
     def _build_router_launch(self, _epoch: int) -> tuple[str, bytes, Path]:
         proxies = tuple(
-            (node, port.proxy_port, port.port) for node in self.nodes for port in self._list_ports(node) if port.proxy_port
+            (node, port.proxy_port, port.port)
+            for node in self.nodes
+            for port in self._list_ports(node)
+            if port.proxy_port
         )
         spec = msgspec.structs.replace(self._build_router_spec(), servers=tuple(self.servers.values()), proxies=proxies)
         return "cluster.router.servers.process:run", msgspec.msgpack.encode(spec), self.log_path(ROUTER)

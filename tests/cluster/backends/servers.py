@@ -20,10 +20,10 @@ import pytest
 from redis import Redis
 from redis.exceptions import ResponseError
 
-from cluster.processes.environment import server_environment
 from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt import local
 from cluster.processes import ports
+from cluster.processes.environment import server_environment
 
 ROOT = Path(__file__).resolve().parents[3]
 # Debian installs servers outside a user's PATH.

@@ -11,10 +11,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.processes.environment import bypass_proxy_for_loopback
 from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt.client import check
 from cluster.processes import ports
+from cluster.processes.environment import bypass_proxy_for_loopback
 from tests.cluster.backends.etcd.real import needs_etcd
 from tests.cluster.backends.servers import ROOT, embedded
 from tui.tools.bench.baselines.etcd import Etcd

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.processes.environment import server_environment
 from cluster.processes import ports
+from cluster.processes.environment import server_environment
 
 ETCD = shutil.which("etcd")
 needs_etcd = pytest.mark.skipif(ETCD is None, reason="no etcd on the path")

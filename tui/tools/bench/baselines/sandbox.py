@@ -14,8 +14,8 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from cluster.processes.environment import server_environment
 from cluster.processes import ports, rundir
+from cluster.processes.environment import server_environment
 
 
 class ServerProcesses:
