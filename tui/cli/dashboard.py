@@ -29,6 +29,7 @@ from cluster.text.escaping import quote_path
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
 from tui.cli.idle_gc import collect_when_idle
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
 from tui.cli.splash import Splash
 from tui.cli.user_paths import config_file, runs_home, state_home
@@ -152,6 +153,7 @@ async def _show(
         return await _show_own(session, initial, ui, theme, script)
     options = DashboardOptions([IncidentsMode(runs_home())], on_start=_collect_trace if is_traced else None)
     app = build_app(session, initial, ui, theme, options)
+    export_lab_metrics(lambda: app.store.view)
     signalled = await run_app(app, session, script, splash)
     if ui.mode != "REPLAY":
         from tui.cli.script_report import format_rows, script_rows
@@ -179,6 +181,7 @@ async def _show_own(session: Session, initial: ClusterView, ui: UiState, theme: 
     timeline = OwnTimelineMode(write=lambda name, data: write_atomically(Path(name), data))
     app = build_app(session, initial, ui, theme, DashboardOptions([timeline]))
     store = app.store
+    export_lab_metrics(lambda: store.view)
     is_interrupted = False
 
     async def finish() -> None:

@@ -33,6 +33,7 @@ from tui.cli.incident_options import (
     run_options,
 )
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.metrics_option import METRICS_OPTION, export_drill_metrics, find_metrics_server
 from tui.cli.user_paths import drills_home, effects_home
 
 if TYPE_CHECKING:
@@ -114,6 +115,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
 @click.option("--name", default="", metavar="NAME", help="Your name, stored in the result for comparisons.")
 @click.option("--out", type=click.Path(readable=False), metavar="FILE", help=_OUT_HELP)
+@METRICS_OPTION
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 @run_options
@@ -165,6 +167,8 @@ def command(
             raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
         if (trainee or out) and role != "trainee":
             raise UsageError(f"--name and --out cannot be combined with --join {role}: only a trainee has a result")
+        if find_metrics_server() is not None and role != "trainee":
+            raise UsageError(f"--metrics cannot be combined with --join {role}: pass it to the trainee's command")
         if role != "trainee":
             return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(role, seed)
         chosen = find_drill_for_trainee(seed, interactive=interactive)
@@ -212,6 +216,7 @@ def command(
         on_finished=sink.add,
         theme=theme,
         ascii_only=ascii_only,
+        around_session=partial(export_drill_metrics, spec),
     )
     return _run_and_report(options, plan, actions, sink, interactive=interactive, lines=lines, as_json=as_json)
 

@@ -30,6 +30,7 @@ from cluster.telemetry.view import ClusterView
 from cluster.text.plaintext import mask_controls
 from tui.cli.announcer import Announcer, describe_command_results
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, run_script
 from tui.cli.summary import describe_unexpected_exit, format_report, format_spoken_report
 
@@ -87,6 +88,7 @@ async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tupl
     stop_on_signals(interrupt)
     session = await LiveSession.open(spec)
     run = _HeadlessRun(session, steps, Announcer() if lines else None)
+    export_lab_metrics(lambda: run.reporter.view)
     async with asyncio.TaskGroup() as tasks:
         receiver = tasks.create_task(run.receive_events())
         scenario = tasks.create_task(run.run_scenario(for_us))

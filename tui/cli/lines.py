@@ -31,6 +31,7 @@ from tui.cli.announcer import Announcer, describe_command_results
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE
 from tui.cli.input_lines import InputLines
 from tui.cli.launcher_name import with_launcher_name
+from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
 from tui.cli.script_report import script_rows
 from tui.cli.summary import format_exit_summary
@@ -100,6 +101,7 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
     store = Store(session.initial, UiState(observer=session.observer), client_name=session.name)
+    export_lab_metrics(lambda: store.view)
     client = LineClient(session, store, steps, interactive=os.isatty(source), skip_quit_confirmation=at_once)
     lines = InputLines(source, client.handle_line, client.handle_eof, client.terminate)
     loop = asyncio.get_running_loop()

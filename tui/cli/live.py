@@ -19,6 +19,7 @@ from cluster.text.input_files import read_script
 from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.damaged_log import describe_log_damage
 from tui.cli.exits import GOOD, print_error
+from tui.cli.metrics_option import METRICS_OPTION
 from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
 
@@ -160,6 +161,7 @@ def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: 
     help="Length of a headless run.  [default: 10s, or until 3s after the script ends]",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print the headless report as JSON.")
+@METRICS_OPTION
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 def command(

@@ -19,6 +19,7 @@ from cluster.telemetry.control import SEED_MAX, LabSpec, OwnSpec
 from cluster.text.input_files import read_script
 from tui.cli import own_options
 from tui.cli.exits import GOOD, print_error
+from tui.cli.metrics_option import METRICS_OPTION
 from tui.option_types import Duration, OperationsPerSecond
 
 HEADLESS_RUN_US: Micros = 20 * SECOND
@@ -156,6 +157,7 @@ class _OwnCommand(click.Command):
 @click.option("--log-stderr", is_flag=True, help="Print the nodes' stderr (headless).")
 @click.option("--log-net-send", is_flag=True, help="Print each message when it is sent (headless).")
 @click.option("--log-net-recv", is_flag=True, help="Print each message when it is delivered (headless).")
+@METRICS_OPTION
 @click.option("--theme", default="", help="Color theme: paper, deuteranopia, tritanopia or any Textual theme.")
 @click.option("--ascii", "ascii_only", is_flag=True, help="Draw with ASCII characters only.")
 def command(**options: Any) -> int:

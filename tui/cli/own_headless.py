@@ -22,6 +22,7 @@ from cluster.telemetry.traffic import DELIVERED, FAILED, FINISHED, RUNNING, STAR
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, INTERRUPTED, print_error
 from tui.cli.headless import ANSWERED_DEADLINE_S, CLOSE_DEADLINE_S, stop_on_signals
+from tui.cli.metrics_option import export_lab_metrics
 from tui.cli.own_headless_report import build_own_document, format_own_report
 from tui.cli.own_options import create_log_dir
 from tui.cli.own_report import derive_own_verdict
@@ -79,6 +80,7 @@ async def run_once(spec: LabSpec, steps: Steps, for_us: Micros, output: Output) 
     stop_on_signals(interrupt)
     session = await LiveSession.open(spec)
     run = OwnRun(session, steps, output)
+    export_lab_metrics(lambda: run.reporter.view)
     async with asyncio.TaskGroup() as tasks:
         receiver = tasks.create_task(run.receive_events())
         scenario = tasks.create_task(run.run_scenario(for_us))

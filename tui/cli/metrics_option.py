@@ -1,0 +1,74 @@
+"""The `--metrics PORT` option, and the hooks through which a command exports its lab or drill.
+
+The option starts the server and keeps it in the command's click context, which stops it when the command ends. Without
+the option, the hooks do nothing and nothing else is imported.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, nullcontext
+from typing import TYPE_CHECKING
+
+import click
+
+from cluster.core.errors import EnvironmentFailed
+from tui.cli.exits import GOOD, print_error
+
+if TYPE_CHECKING:
+    from cluster.telemetry.view import ClusterView
+    from scenarios.drill.session import DrillSession
+    from scenarios.spec.model import IncidentSpec
+    from tui.metrics.server import MetricsServer
+
+_CONTEXT_KEY = "faultline.metrics"
+
+
+def _start_server(context: click.Context, parameter: click.Parameter, port: int | None) -> None:
+    if port is None or context.resilient_parsing:
+        return
+    if importlib.util.find_spec("prometheus_client") is None:
+        from cluster.runtime.extras import install_command
+
+        raise EnvironmentFailed(
+            f"--metrics needs prometheus-client from the 'web' extra: {install_command('web', 'prometheus-client')}"
+        )
+    from tui.metrics.server import serve_metrics
+
+    server = context.meta[_CONTEXT_KEY] = context.with_resource(serve_metrics(port))
+    if not port:
+        print_error(f"metrics: {server.url}", GOOD)
+
+
+METRICS_OPTION = click.option(
+    "--metrics",
+    type=click.IntRange(0, 65_535),
+    metavar="PORT",
+    expose_value=False,
+    callback=_start_server,
+    help="Serve Prometheus metrics at http://127.0.0.1:PORT/metrics.",
+)
+
+
+def find_metrics_server() -> MetricsServer | None:
+    """Return the server of the running command, or None if `--metrics` was not given."""
+    context = click.get_current_context(silent=True)
+    return context.meta.get(_CONTEXT_KEY) if context is not None else None
+
+
+def export_lab_metrics(current_view: Callable[[], ClusterView]) -> None:
+    """Export a lab's metrics from now on. `current_view` is called from other threads, and must only read a field."""
+    if (server := find_metrics_server()) is not None:
+        from tui.metrics.lab import sample_lab
+
+        server.collector.follow(lambda: sample_lab(current_view()))
+
+
+def export_drill_metrics(spec: IncidentSpec, session: DrillSession) -> AbstractAsyncContextManager[None]:
+    """Return a context in which a drill's metrics are exported."""
+    if (server := find_metrics_server()) is None:
+        return nullcontext()
+    from tui.metrics.drill import export_drill
+
+    return export_drill(server.collector.follow, spec.drill, session)

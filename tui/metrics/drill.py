@@ -1,0 +1,150 @@
+"""The metrics of a drill: what the on-call console shows a trainee, and nothing else.
+
+A batch is one run of the service's workload. The metrics are built from the trainee's observations, and never from the
+drill's plan, the incident's description or a batch's ground truth. The one exception is the customer impact of
+completed batches, which the console also shows.
+
+Invariants:
+- No metric reveals the incident's name, its root cause, an injected fault, or the seed, which selects the incident.
+- No metric says whether the incident has started, or names an alert that has not fired.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Hashable, Iterator, Sequence
+from contextlib import asynccontextmanager
+from typing import Final
+
+from scenarios.drill.actions import Verb
+from scenarios.drill.alerting import list_alerts
+from scenarios.drill.batch_states import observed_batches
+from scenarios.drill.impact_units import ImpactMeter
+from scenarios.drill.lab.observer import CLIENT_LATENCY, DISK_LATENCY, PEER_RTT, REPLICATION_LAG
+from scenarios.drill.observations import ERRORS, LATENCY, TRAFFIC
+from scenarios.drill.session import DrillSession
+from scenarios.drill.trends import BatchState, ObservedBatch, latest_measured_index
+from scenarios.spec.drill import DrillSpec
+from tui.metrics.series import Metric, Sample
+
+REFRESH_INTERVAL_S: Final = 1.0
+_PROCESS = ("process",)
+
+RUNNING = Metric("faultline_drill_batch_running", "1 while a batch is running, otherwise 0.")
+PAUSED = Metric("faultline_drill_paused", "1 while an instructor has paused the drill, otherwise 0.")
+BATCHES = Metric("faultline_drill_batches_total", "Completed batches.", ("result",))
+IMPACT = Metric(
+    "faultline_drill_customer_impact_total", "Customer impact of the scored batches, in the console's unit."
+)
+ALERT_FIRING = Metric("faultline_drill_alert_firing", "1 while an alert is firing, 0 once it has cleared.", ("alert",))
+ACKNOWLEDGED = Metric("faultline_drill_acknowledged", "1 once the page has been acknowledged, otherwise 0.")
+SEVERITY = Metric("faultline_drill_severity", "The declared severity, from 1 (critical) to 3.")
+CHANGES = Metric("faultline_drill_changes_total", "Changes to the service, by responders or releases.", ("source",))
+REQUEST_RATE = Metric("faultline_drill_requests_per_second", "Completed requests per second in the latest batch.")
+ERROR_RATIO = Metric("faultline_drill_error_ratio", "Share of requests that failed in the latest batch.")
+LATENCY_P99 = Metric("faultline_drill_latency_p99_seconds", "p99 request latency in the latest batch.")
+BUSINESS = Metric("faultline_drill_business_metric", "The service's business metric in the latest batch.", ("name",))
+EVENTS = Metric("faultline_drill_events_total", "Events in the logs of each process.", ("process", "event"))
+PROCESS_UP = Metric("faultline_drill_process_up", "1 if the process is running in the latest batch.", _PROCESS)
+LOG_GAP = Metric("faultline_drill_log_gap_seconds", "Longest gap between log lines in the latest batch.", _PROCESS)
+# Lab drills only.
+NODE_DISK = Metric("faultline_drill_disk_latency_seconds", "Median disk latency in the latest batch.", _PROCESS)
+NODE_RTT = Metric("faultline_drill_peer_rtt_seconds", "Median round-trip time to peers in the latest batch.", _PROCESS)
+NODE_LAG = Metric("faultline_drill_replication_lag_entries", "Median replication lag in the latest batch.", _PROCESS)
+
+# The metric for each of the console's measurements, and the divisor that converts it to base units.
+_SIGNALS = {TRAFFIC: (REQUEST_RATE, 1), ERRORS: (ERROR_RATIO, 100), LATENCY: (LATENCY_P99, 1_000)}
+_NODE_MEASUREMENTS = {DISK_LATENCY: (NODE_DISK, 1_000), PEER_RTT: (NODE_RTT, 1_000), REPLICATION_LAG: (NODE_LAG, 1)}
+
+
+def sample_drill(session: DrillSession, drill: DrillSpec, epoch: Hashable = None) -> Iterator[Sample]:
+    """Yield the samples of a drill. `drill` supplies the unit of impact, and `epoch` identifies the session."""
+    batches = observed_batches(session)
+    states = Counter(batch.state for batch in batches)
+    yield RUNNING.sample(states[BatchState.RUNNING])
+    yield PAUSED.sample(session.is_held)
+    for state in (BatchState.CLEAN, BatchState.IMPACTED, BatchState.UNSCORED):
+        yield BATCHES.sample(states[state], state.value, epoch=epoch)
+    meter = ImpactMeter.for_drill(session.log(), drill)
+    yield IMPACT.sample(meter.count(batch for batch in session.batches if not batch.invalid), epoch=epoch)
+    yield from _sample_response(session, epoch)
+    yield from _sample_events(batches, epoch)
+    yield from _sample_latest_batch(batches)
+
+
+def _sample_response(session: DrillSession, epoch: Hashable) -> Iterator[Sample]:
+    for alert in list_alerts(session.alerts, session.alert_states, session.batches):
+        yield ALERT_FIRING.sample(alert.is_firing, alert.name)
+    yield ACKNOWLEDGED.sample(any(record.action.verb == Verb.ACKNOWLEDGE for record in session.actions))
+    if session.severity is not None:
+        yield SEVERITY.sample(session.severity)
+    authors = Counter(change.author for change in session.changes)
+    yield CHANGES.sample(authors["trainee"], "responder", epoch=epoch)
+    yield CHANGES.sample(authors["release"], "release", epoch=epoch)
+
+
+def _sample_events(batches: Sequence[ObservedBatch], epoch: Hashable) -> Iterator[Sample]:
+    """Yield each event's count over all batches. A lab drill's counts also hold measurements, which are gauges."""
+    totals = Counter[str]()
+    for batch in batches:
+        totals.update(batch.observation.counts)
+    for name, count in totals.items():
+        process, _, event = name.partition(" ")
+        if event not in _NODE_MEASUREMENTS and event != CLIENT_LATENCY:
+            yield EVENTS.sample(count, process, event, epoch=epoch)
+
+
+def _sample_latest_batch(batches: Sequence[ObservedBatch]) -> Iterator[Sample]:
+    """Yield the gauges of the newest batch whose workload has started, so that a batch's startup leaves no gap."""
+    if not batches:
+        return
+    observation = batches[latest_measured_index(batches)].observation
+    for signal in observation.signals:
+        if signal.value is None:
+            continue
+        if signal.name in _SIGNALS:
+            metric, divisor = _SIGNALS[signal.name]
+            yield metric.sample(signal.value / divisor)
+        else:
+            yield BUSINESS.sample(signal.value, signal.name)
+    for process in observation.processes:
+        yield PROCESS_UP.sample(process.up, process.name)
+        if process.longest_gap_s is not None:
+            yield LOG_GAP.sample(process.longest_gap_s, process.name)
+    for name, value in observation.counts.items():
+        node, _, measurement = name.partition(" ")
+        if measurement in _NODE_MEASUREMENTS:
+            metric, divisor = _NODE_MEASUREMENTS[measurement]
+            yield metric.sample(value / divisor, node)
+
+
+@asynccontextmanager
+async def export_drill(
+    follow: Callable[[Callable[[], Sequence[Sample]]], None], drill: DrillSpec, session: DrillSession
+) -> AsyncIterator[None]:
+    """Sample a session periodically for the duration of the block, and give `follow` a source of the latest samples.
+
+    A session is mutable, so it is sampled on its own event loop. Other threads see only the finished samples.
+    """
+    epoch = object()
+    samples: tuple[Sample, ...] = ()
+
+    def refresh() -> None:
+        nonlocal samples
+        samples = tuple(sample_drill(session, drill, epoch))
+
+    def refresh_periodically() -> None:
+        nonlocal timer
+        timer = loop.call_later(REFRESH_INTERVAL_S, refresh_periodically)
+        refresh()
+
+    loop = asyncio.get_running_loop()
+    timer = loop.call_later(REFRESH_INTERVAL_S, refresh_periodically)
+    refresh()
+    follow(lambda: samples)
+    try:
+        yield
+    finally:
+        timer.cancel()
+    refresh()
