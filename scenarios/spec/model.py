@@ -101,7 +101,7 @@ class ScenarioInfo(SpecTable, frozen=True):
 
 
 class OriginalReport(SpecTable, frozen=True):
-    """The `[seed]` table: the original report on which the incident is based, verbatim.
+    """The `[seed]` table: the original report on which the incident is based.
 
     Attributes:
         issue: The title.

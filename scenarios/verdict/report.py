@@ -207,7 +207,7 @@ def format_report_row(row: ReportRow) -> str:
 
 
 def _report_lines(report: OriginalReport) -> tuple[str, ...]:
-    parts = {"Situation": report.situation, "Task": report.task, "Action": report.action, "Result": report.result}
+    parts = {"System": report.situation, "Goal": report.task, "Failure": report.action, "Impact": report.result}
     return tuple(f"{label}: {text}" for label, text in parts.items() if text)
 
 
@@ -216,7 +216,7 @@ def _format_report(report: OriginalReport) -> list[str]:
     for title, points in (
         ("Failure patterns", report.patterns),
         ("Recommended fix", report.fixes),
-        ("Related reading", report.real_world),
+        ("Related incidents", report.real_world),
     ):
         lines += _titled(title, (f"  - {point}" for point in points))
     return lines
@@ -284,7 +284,7 @@ Sections = tuple[Section, ...]
 
 def report_row_sections(row: ReportRow) -> Sections:
     """Return the sections of an incident that only has its original report."""
-    return (*_report_sections(row.report), Section("real_world", "RELATED READING", row.report.real_world))
+    return (*_report_sections(row.report), Section("real_world", "RELATED INCIDENTS", row.report.real_world))
 
 
 def spec_sections(spec: IncidentSpec) -> Sections:
@@ -301,7 +301,7 @@ def spec_sections(spec: IncidentSpec) -> Sections:
         Section("erratum", "CORRECTIONS TO THE ORIGINAL REPORT", spec.errata),
         Section("telltale", "KEY EVIDENCE", (spec.drill.key_evidence,)),
         Section("lesson", "LESSON", (spec.drill.lesson,)),
-        Section("real_world", "RELATED READING", spec.report.real_world),
+        Section("real_world", "RELATED INCIDENTS", spec.report.real_world),
         Section("reference", "REFERENCES", (spec.drill.reference,)),
     )
     return tuple(

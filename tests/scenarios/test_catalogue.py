@@ -49,7 +49,7 @@ def test_rule_descriptions_match_rules_of_the_oracle(card: IncidentSpec) -> None
 
 def is_alternative(cure):
     """Return whether the report offers this fix as an alternative to the canonical one."""
-    return cure.startswith("Or: ")
+    return cure.startswith("Alternatively,")
 
 
 def _turned(card: IncidentSpec) -> set[str]:
