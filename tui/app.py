@@ -26,7 +26,7 @@ from textual.app import App
 from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
-from tui.modes.registry import load_modes, load_own_modes
+from tui.modes.registry import load_modes_for
 from tui.shell.command_palette import ActionProvider
 from tui.shell.config import OSC52, SENT_COMMAND_KEY, Config, save_choice
 from tui.shell.controller import Context
@@ -96,7 +96,7 @@ class FaultlineApp(App[None]):
         dashboard_options: DashboardOptions | None = None,
     ) -> None:
         self._options = options = dashboard_options or DashboardOptions()
-        self.modes = load_own_modes(*options.modes) if initial.is_own else load_modes(*options.modes)
+        self.modes = load_modes_for(initial, *options.modes)
         stylesheets = [path for mode in self.modes.modes for path in mode.stylesheets]
         super().__init__(css_path=["shell/styles.tcss", *stylesheets])
         if "NO_COLOR" in os.environ:
